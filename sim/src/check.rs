@@ -18,6 +18,7 @@ pub mod promises;
 pub mod reads;
 pub mod rights;
 pub mod snapshots;
+pub mod static_grants;
 pub mod usage;
 pub mod votes;
 pub mod wgl;

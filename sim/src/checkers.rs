@@ -10,7 +10,7 @@ use crate::check::usage::Usage;
 use crate::check::votes::Votes;
 use crate::marks::Marks;
 use crate::scenario::HostKnobs;
-use crate::server::genesis;
+use crate::server::{genesis, node_id};
 use tenure_core::ids::SnapshotId;
 use tenure_core::machine::Machine;
 
@@ -55,6 +55,7 @@ impl Checkers {
     /// A server installed a snapshot.
     pub fn on_installed(&mut self, server: usize, id: SnapshotId, machine: &Machine) {
         self.history.on_machine(server, machine, &mut self.errors);
+        self.history.static_grants.on_installed(node_id(server));
         let snapshots = &mut self.history.snapshots;
         snapshots.on_installed(server, id, machine, &mut self.errors);
     }

@@ -216,6 +216,7 @@ marks! {
     KeptAlive = Case "kept_alive",
     CameTooLate = Case "command_came_too_late",
     PassedOver = Case "claim_passed_over_without_its_caller",
+    StaticGrantUnheard = Case "static_grant_ends_unheard",
     OfferLapsed = Case "ticket_ended_without_its_caller",
     ReadAnswered = Case "read_answered",
     ReadOfHeld = Case "read_saw_a_holder",

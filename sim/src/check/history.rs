@@ -26,6 +26,7 @@ use super::order::Order;
 use super::reads::Reads;
 use super::rights::Rights;
 use super::snapshots::Snapshots;
+use super::static_grants::StaticGrants;
 use super::votes::Votes;
 use crate::Nanos;
 use crate::marks::{Mark, Marks};
@@ -75,6 +76,8 @@ pub struct History {
     /// The grants and their holders.
     pub locks: Locks,
     grants: Grants,
+    /// The static grants of which no client has heard.
+    pub static_grants: StaticGrants,
     /// The requests, and what servers promised about them.
     pub callers: Callers,
     /// The holders over time, to check reads.
@@ -117,6 +120,7 @@ impl History {
             taken: taken::Taken::default(),
             locks: Locks::default(),
             grants: Grants::default(),
+            static_grants: StaticGrants::default(),
             callers: Callers::default(),
             reads: Reads::default(),
             cards: written::Cards::default(),
@@ -223,6 +227,7 @@ impl History {
             self.is_begun_in_the_open(event, &commands, errors, marks);
             self.on_event(slot, event, &commands, beliefs, errors, marks);
         }
+        self.note_static(&commands, &events, marks);
         let room = self.limits.expiry_batch.saturating_sub(spent);
         self.locks.on_applied(self.stamp, room, errors);
         self.lateness.on_applied(errors);

@@ -2,6 +2,7 @@
 
 use super::World;
 use crate::check::wgl::{self, Verdict};
+use crate::load::ZONE;
 use crate::marks::Mark;
 use crate::scenario::SECOND;
 use crate::server::{index_of, node_id};
@@ -18,6 +19,7 @@ impl World {
             self.marks.hit(Mark::FullyHealed);
             self.judge_requests();
             self.judge_servers();
+            self.judge_static_grants();
             self.judge_removed();
             self.judge_zone();
         }
@@ -34,6 +36,18 @@ impl World {
                     });
             }
         }
+    }
+
+    fn judge_static_grants(&mut self) {
+        let history = &self.checkers.history;
+        let is_held = |fence| history.locks.live(ZONE, fence).is_some();
+        let is_healthy = |node, boot| {
+            let index = index_of(node);
+            let serves = self.core.contains(&index) && history.shared().takes_clients(node);
+            serves && self.servers[index].boot() == boot
+        };
+        let (grants, errors) = (&history.static_grants, &mut self.checkers.errors);
+        grants.check(history.stamp(), is_held, is_healthy, errors);
     }
 
     fn judge_calls(&mut self) {

@@ -1,12 +1,15 @@
-//! Claims that end with the client's connection, after the connection is gone.
+//! Grants whose clients disconnected before the answer.
 
 use super::super::Violations;
 use super::History;
+use crate::marks::{Mark, Marks};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tenure_core::ids::{Slot, ZoneId};
-use tenure_core::machine::answer::Grant;
-use tenure_core::machine::command::{Client, Command};
+use tenure_core::machine::answer::{Answer, Event, Grant};
+use tenure_core::machine::command::{Client, Command, CommandId};
 use tenure_core::machine::key::Key;
+use tenure_core::machine::level::Level;
 use tenure_core::time::ClusterTime;
 
 /// The agreed time within which the grant of such a claim must end.
@@ -44,6 +47,34 @@ impl History {
             "a claim without a key ends with its caller",
             || format!("{first:?}: its caller hung up before it was answered"),
         );
+    }
+
+    /// Shows the commands and answers of an entry to the checker of static grants.
+    pub(super) fn note_static(
+        &mut self,
+        commands: &BTreeMap<CommandId, Command>,
+        events: &[Event],
+        marks: &mut Marks,
+    ) {
+        if self.machine.level() < Level::IN_TIME {
+            return;
+        }
+        let grants = &mut self.static_grants;
+        for command in commands.values() {
+            grants.on_command(command);
+        }
+        for event in events {
+            let (Event::Answered { answer, .. } | Event::Ended { answer, .. }) = event else {
+                continue;
+            };
+            match answer {
+                Answer::Granted(grant) => grants.on_granted(grant, self.stamp),
+                Answer::Renewed { fence, .. } => {
+                    marks.sometimes(grants.on_end_set(*fence), Mark::StaticGrantUnheard);
+                }
+                _ => {}
+            }
+        }
     }
 
     /// Remembers the holder of a grant that a server may have to give back: the claim had no key, or

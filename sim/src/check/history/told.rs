@@ -81,6 +81,9 @@ impl History {
             )
         });
         self.grants.on_told(slot, answer, errors);
+        if let Answer::Granted(grant) = answer {
+            self.static_grants.on_told(grant);
+        }
     }
 
     /// A leader proposes at agreed time `stamp`, which must not be ahead of true time.
