@@ -321,6 +321,12 @@ impl Machine {
         found.is_some_and(|at| self.tickets.at(at).callers.is_some())
     }
 
+    /// Whether this claim waits, and has no client at this server as far as the log knows.
+    pub(crate) fn lacks_caller_at(&self, zone: ZoneId, id: TicketId, node: NodeId) -> bool {
+        let found = self.ticket_of(zone, id);
+        found.is_some_and(|at| !self.tickets.at(at).has_caller_at(node))
+    }
+
     /// The claims that have a client at this server, each with the last request for it that the
     /// server took. Walks all waiting claims.
     pub(crate) fn callers_at(&self, node: NodeId) -> Vec<(ZoneId, TicketId, CommandId)> {

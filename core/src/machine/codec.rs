@@ -86,6 +86,8 @@ const KEEP_ALIVE: u16 = 7;
 const CONFIGURE: u16 = 9;
 /// An envelope around any other command that limits when it may take effect.
 const VALID: u16 = 26;
+/// The same envelope for a command of a user, with the configuration that allowed it.
+const CHECKED: u16 = 29;
 
 /// Defines how operations are encoded and decoded. Each row has the number of a format, the
 /// operations that it is for, and their values in the order of the body. The operations are a
@@ -152,9 +154,11 @@ pub fn encode(command: &Command) -> Bytes {
         let mut valid = Vec::with_capacity(body.len() + 32);
         command.validity.until.put(&mut valid);
         command.validity.follows.put(&mut valid);
+        let checked = command.validity.checked;
+        checked.iter().for_each(|checked| checked.put(&mut valid));
         number.put(&mut valid);
         put_bytes(&body, &mut valid);
-        (number, body) = (VALID, valid);
+        (number, body) = (checked.map_or(VALID, |_| CHECKED), valid);
     }
     let mut encoded = Vec::with_capacity(body.len() + command.principal.len() + 64);
     command.zone.put(&mut encoded);
@@ -202,20 +206,23 @@ pub fn decode_header(command: &Bytes) -> Result<Header, CodecError> {
         body: Field::take(&mut from)?,
     };
     from.end()?;
-    if header.number == VALID
-        && let Ok((validity, number, body)) = decode_valid(&header.body)
-        && number != VALID
+    if matches!(header.number, VALID | CHECKED)
+        && let Ok((validity, number, body)) = decode_valid(header.number, &header.body)
+        && !matches!(number, VALID | CHECKED)
     {
         (header.validity, header.number, header.body) = (validity, number, body);
     }
     Ok(header)
 }
 
-fn decode_valid(body: &Bytes) -> Result<(Validity, u16, Bytes), CodecError> {
+fn decode_valid(number: u16, body: &Bytes) -> Result<(Validity, u16, Bytes), CodecError> {
     let mut from = Source::new(body.clone(), CodecError::Header);
     let validity = Validity {
         until: Field::take(&mut from)?,
         follows: Field::take(&mut from)?,
+        checked: (number == CHECKED)
+            .then(|| Field::take(&mut from))
+            .transpose()?,
     };
     let command = (validity, Field::take(&mut from)?, Field::take(&mut from)?);
     from.end()?;

@@ -37,8 +37,8 @@ pub struct Command {
 }
 
 /// When a command may take effect. A command that reaches the log too late is refused
-/// ([`Refusal::Outdated`]) and changes nothing. If the same request was answered before, it still
-/// gets that answer.
+/// ([`Refusal::Outdated`]) and changes nothing. If the same request has a final answer other than
+/// a grant, it still gets that answer.
 ///
 /// [`Refusal::Outdated`]: super::answer::Refusal::Outdated
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -50,6 +50,9 @@ pub struct Validity {
     /// it. If another renewal came in between, the lease keeps the end that it got from that one,
     /// and the answer states the requested ttl. `None` sets the end in any case.
     pub follows: Option<ClusterTime>,
+    /// The configuration by which the server checked the rights of a user. The command is outdated
+    /// if users or rights have changed since.
+    pub checked: Option<ChangeId>,
 }
 
 impl Validity {
@@ -57,6 +60,7 @@ impl Validity {
     pub const ALWAYS: Self = Self {
         until: ClusterTime::MAX,
         follows: None,
+        checked: None,
     };
 }
 

@@ -329,6 +329,8 @@ impl Machine {
                 self.forget(at);
             } else if request.hash != hash {
                 return Answer::Refused(Refusal::RequestIdReused);
+            } else if self.is_late_copy(&request.outcome, command) {
+                return Answer::Refused(Refusal::Outdated);
             } else {
                 self.hear_of_grant(RequestSource::Key(at), command);
                 let outcome = self.requests.at(at).outcome.clone();
@@ -391,6 +393,9 @@ impl Machine {
             if known.hash != hash {
                 return Answer::Refused(Refusal::RequestIdReused);
             }
+            if self.is_late_copy(&known.outcome, command) {
+                return Answer::Refused(Refusal::Outdated);
+            }
             let (from, outcome) = (RequestSource::Session(at, seq), known.outcome.clone());
             self.note_caller(Some(&outcome), (command, true), events);
             self.hear_of_grant(from, command);
@@ -413,6 +418,12 @@ impl Machine {
             self.note_caller(Some(&numbered), (command, false), events);
         }
         answer
+    }
+
+    /// Whether the retry of a claim comes too late. It would keep the grant or the queue position,
+    /// although its server may have forgotten it, and would never report that its client is gone.
+    fn is_late_copy(&self, outcome: &Outcome, command: &Command) -> bool {
+        outcome.is_bound() && self.is_outdated(command)
     }
 
     /// Notes that the server of a request has a client of the waiting claim.

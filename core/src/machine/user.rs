@@ -16,9 +16,14 @@ impl Machine {
     /// authenticate.
     pub fn user_who_waits(&self, zone: ZoneId, ticket: TicketId) -> Option<&[u8]> {
         let ticket = self.tickets.at(self.ticket_of(zone, ticket)?);
+        self.user_of_claim(ticket).map(|user| &*user.name)
+    }
+
+    /// The user of a waiting claim, if any. The user of a conversion is that of its grant.
+    pub(super) fn user_of_claim(&self, ticket: &Ticket) -> Option<&User> {
         let converted = ticket.converts().map(|at| self.grants.at(at));
         let user = converted.map_or_else(|| ticket.user(), |grant| grant.user);
-        user.map(|at| &*self.users.at(at).name)
+        user.map(|at| self.users.at(at))
     }
 
     /// The record of a user.

@@ -2,7 +2,7 @@
 
 use super::Node;
 use super::output::{Failure, Halt, OperatorEvent, Output, Reply};
-use super::pending::{AbandonedTicket, ReplyTo, Waiting, comes_back};
+use super::pending::{AbandonedTicket, ReplyTo, Waiting, comes_back, say_unknown};
 use super::rights::leave_out_others;
 use crate::entry::Entry;
 use crate::ids::{Slot, Tag, TicketId, ZoneId};
@@ -114,10 +114,14 @@ impl Node {
         }
         self.open_snapshot_if_due();
         self.note_digest();
+        let has_new_rights = self.machine.has_new_rights(change);
+        if has_new_rights {
+            self.doubt_timeouts(&events, out);
+        }
         for event in events {
             self.tell(slot, event, effects, out);
         }
-        if self.has_new_rights(change) {
+        if has_new_rights {
             self.judge_waiting(effects, out);
         }
     }
@@ -199,6 +203,8 @@ impl Node {
         // knows of the grant.
         let mut unheard = abandoned.filter(|_| line.tags.is_empty());
         let mut is_heard = false;
+        // A report of a lost answer speaks for all that waited here, so none of several may make it.
+        let is_alone = line.tags.len() == 1;
         for (tag, (client, who)) in line.tags {
             let found = granted.filter(|_| !line.converts);
             let found = found.map(|grant| Found::Grant(grant.fence));
@@ -210,7 +216,7 @@ impl Node {
                 unheard = Some(client);
             } else {
                 is_heard = true;
-                let asked = (client, WAITED);
+                let asked = (if is_alone { client } else { Client::None }, WAITED);
                 self.say((slot, line.zone), tag, asked, answer.clone(), out);
             }
         }
@@ -228,6 +234,9 @@ impl Node {
         out: &mut Vec<Output>,
     ) {
         let caller = &waiting.caller;
+        if let (false, Answer::Queued { ticket, .. }) = (caller.is_request, &answer) {
+            self.dismiss_overtaken((caller.zone, *ticket), caller.tag, out);
+        }
         let Some(tag) = caller.tag else {
             return self.undo((caller, command_id.seq), &answer, effects);
         };
@@ -240,17 +249,6 @@ impl Node {
         if answer == Answer::Refused(Refusal::Outdated) {
             return self.ask_again(tag, waiting, effects, out);
         }
-        // The log knows the rights of the user, but not whether the caller is still that user: its
-        // API key may have been replaced since.
-        if let Answer::Granted(grant) = &answer
-            && !caller.converts
-            && !grant.replayed
-            && let Err(why) = self.user(caller.identity.principal)
-        {
-            let reply = Reply::Failed(Failure::Unauthenticated(why));
-            out.push(Output::Reply { tag, reply });
-            return self.give_back(caller.client, (grant, command_id.seq), effects);
-        }
         if let Answer::Refused(refusal) = &mut answer {
             leave_out_others(refusal, &self.sight((&caller.identity, caller.zone)));
         }
@@ -262,6 +260,23 @@ impl Node {
             self.order(caller.zone, Operation::Confirm { ticket }, effects);
         } else {
             self.say((slot, caller.zone), tag, asked, answer, out);
+        }
+    }
+
+    /// Tells the callers of a claim to ask again if the log does not know of them. That happens when
+    /// a later copy of their request overtook them, and its caller left: the report of that covers
+    /// all earlier requests. The claim keeps its position.
+    fn dismiss_overtaken(
+        &mut self,
+        (zone, ticket): (ZoneId, TicketId),
+        leaving: Option<Tag>,
+        out: &mut Vec<Output>,
+    ) {
+        if self.machine.lacks_caller_at(zone, ticket, self.config.me()) {
+            let mut tags = self.pending.staying(ticket);
+            tags.retain(|tag| Some(*tag) != leaving);
+            tags.iter().for_each(|tag| self.pending.let_go(*tag));
+            say_unknown(tags, out);
         }
     }
 
@@ -382,7 +397,9 @@ impl Node {
         if !returns {
             return;
         }
-        if is_ordered {
+        // A session's claim stays without this server. Its caller must not get the grant meanwhile:
+        // without a caller, the log grants a static lock only for as long as the session lives.
+        if is_ordered && abandoned.client.session().is_none() {
             return self.pending.tell_last(tag);
         }
         self.pending.let_go(tag);

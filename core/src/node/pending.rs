@@ -555,7 +555,7 @@ impl Node {
 }
 
 /// Tells these callers that the outcome of their requests is unknown.
-fn say_unknown(tags: Vec<Tag>, out: &mut Vec<Output>) {
+pub(super) fn say_unknown(tags: Vec<Tag>, out: &mut Vec<Output>) {
     let reply = Reply::Failed(Failure::Unknown);
     out.extend(tags.into_iter().map(|tag| Output::Reply {
         tag,

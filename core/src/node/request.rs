@@ -42,11 +42,17 @@ impl Node {
                 self.serve(tag, (request, user), effects, out)
             }
         });
-        let reply = match result {
-            Ok(()) => return,
-            Err(Stop::Failed(failure)) => Reply::Failed(failure),
-            Err(Stop::Said(reply)) => *reply,
-            Err(Stop::Wrong(of)) => {
+        if let Err(stop) = result {
+            self.stop(tag, zone, stop, out);
+        }
+    }
+
+    /// Answers a request that is not proposed.
+    fn stop(&mut self, tag: Tag, zone: ZoneId, stop: Stop, out: &mut Vec<Output>) {
+        let reply = match stop {
+            Stop::Failed(failure) => Reply::Failed(failure),
+            Stop::Said(reply) => *reply,
+            Stop::Wrong(of) => {
                 self.note_wrong(zone, of, out);
                 Reply::Failed(Failure::BadProof)
             }
@@ -70,10 +76,23 @@ impl Node {
         self.attach_early(zone, tag, ask);
         let who = request.identity();
         let by = (&who, zone);
+        let to_check = request
+            .depends_on_rights()
+            .then(|| Box::new(request.clone()));
         match self.plan(by, request.ask)? {
             Plan::Propose(operation) => {
-                let (names, caller) = ((tag, request.trace), (user, request.client));
-                self.propose(names, by, caller, (operation, rates), effects)?;
+                let caller = ReplyTo {
+                    tag: Some(tag),
+                    zone,
+                    client: client_of(&user, request.client),
+                    identity: who,
+                    to_check,
+                    is_request: true,
+                    converts: matches!(operation, Operation::Convert(_)),
+                    returns: false,
+                    trace: request.trace,
+                };
+                self.propose(caller, user, (operation, rates), effects)?;
             }
             Plan::Read(query) => self.read(tag, by, query)?,
             Plan::Look(query) => {
@@ -100,8 +119,8 @@ impl Node {
         let Plan::Propose(operation) = self.plan(by, request.ask)? else {
             return Err(Failure::Invalid(NOT_EXPLAINED).into());
         };
-        let caller = (user, request.client);
-        let command = self.command(zone, caller, operation)?;
+        let client = client_of(&user, request.client);
+        let command = self.command(zone, (user, client), operation)?;
         let query = Query::Explain(Box::new(command));
         if is_stale {
             let reply = self.reply_to(by, &query, self.machine.stamp(), out);
@@ -120,7 +139,6 @@ impl Node {
         (principal, client): (Bytes, Client),
         operation: Operation,
     ) -> Result<Command, Failure> {
-        let client = client_of(&principal, client);
         let command = Command {
             zone,
             principal,
@@ -283,9 +301,8 @@ impl Node {
 
     fn propose(
         &mut self,
-        (tag, trace): (Tag, TraceId),
-        (who, zone): (&Identity, ZoneId),
-        caller: (Bytes, Client),
+        caller: ReplyTo,
+        user: Bytes,
         (operation, rates): (Operation, Vec<Rate>),
         effects: &mut Vec<Effect>,
     ) -> Result<(), Failure> {
@@ -298,18 +315,8 @@ impl Node {
                 Failure::NoQuorum
             });
         }
-        let command = self.command(zone, caller, operation)?;
-        self.count_request(zone, rates)?;
-        let caller = ReplyTo {
-            tag: Some(tag),
-            zone,
-            client: command.client,
-            identity: who.clone(),
-            is_request: true,
-            converts: matches!(command.operation, Operation::Convert(_)),
-            returns: false,
-            trace,
-        };
+        let command = self.command(caller.zone, (user, caller.client), operation)?;
+        self.count_request(caller.zone, rates)?;
         self.propose_in_time(command, caller, self.now, effects);
         Ok(())
     }
@@ -324,7 +331,7 @@ impl Node {
         effects: &mut Vec<Effect>,
     ) {
         command.command_id = self.pending.next_command_id();
-        command.validity = self.validity(&command, born);
+        command.validity = self.validity(&command, &caller, born);
         let (command_id, until) = (command.command_id, command.validity.until);
         let encoded = (codec::encode(&command), until);
         let proposal = self
@@ -333,7 +340,7 @@ impl Node {
         self.replica.propose(alloc::vec![proposal], effects);
     }
 
-    fn validity(&self, command: &Command, born: HostTime) -> Validity {
+    fn validity(&self, command: &Command, caller: &ReplyTo, born: HostTime) -> Validity {
         if self.machine.level() < Level::IN_TIME {
             return Validity::ALWAYS;
         }
@@ -348,9 +355,11 @@ impl Node {
         } else {
             None
         };
+        let known = self.machine.shared().mark().change;
         Validity {
             until: agreed.plus(left),
             follows,
+            checked: caller.to_check.is_some().then_some(known),
         }
     }
 
@@ -363,20 +372,18 @@ impl Node {
         effects: &mut Vec<Effect>,
         out: &mut Vec<Output>,
     ) {
-        let is_in_time = self.now.since(waiting.born) < REQUEST_PATIENCE;
-        let command = codec::decode(&waiting.command).ok();
-        let refused = command.as_ref().and_then(|command| {
-            let principal = waiting.caller.identity.principal;
-            self.why_refused(principal, command)
-        });
-        match (command, refused) {
-            (Some(command), None) if is_in_time => {
-                self.propose_in_time(command, waiting.caller.clone(), waiting.born, effects);
+        let (caller, born) = (&waiting.caller, waiting.born);
+        let checked = caller
+            .to_check
+            .as_ref()
+            .map(|request| self.authorize(request, out));
+        let is_in_time = self.now.since(born) < REQUEST_PATIENCE;
+        match (checked, codec::decode(&waiting.command)) {
+            (Some(Err(stop)), _) => self.stop(tag, caller.zone, stop, out),
+            (_, Ok(command)) if is_in_time => {
+                self.propose_in_time(command, caller.clone(), born, effects);
             }
-            (_, why) => {
-                let reply = Reply::Failed(why.unwrap_or(Failure::NoQuorum));
-                out.push(Output::Reply { tag, reply });
-            }
+            _ => self.stop(tag, caller.zone, Failure::NoQuorum.into(), out),
         }
     }
 
@@ -400,6 +407,7 @@ impl Node {
                 principal: Principal::Itself,
                 on_behalf_of: None,
             },
+            to_check: None,
             is_request: false,
             converts: false,
             returns: false,

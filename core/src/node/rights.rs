@@ -4,8 +4,8 @@
 //! watches need any right to read. Their answers contain only what [`Node::sight`] reaches at that
 //! moment.
 //!
-//! Rights are checked before the log, so that a refusal costs no round. After a change of rights the
-//! log checks them again for a while (`machine/rights.rs`). A user gets the same answer for hidden
+//! Rights are checked before the log, so that a refusal costs no round. A request that a change of
+//! rights overtakes is checked again (`machine/rights.rs`). A user gets the same answer for hidden
 //! locks as for those that do not exist.
 
 use super::Node;
@@ -173,6 +173,22 @@ fn decided_as<'a>(user: &'a str, ask: &Ask) -> &'a str {
     if keeps { service_of(user) } else { user }
 }
 
+impl Request {
+    /// Whether the request is allowed by an API key or a rule, which an admin can remove.
+    pub(super) fn depends_on_rights(&self) -> bool {
+        self.is_of_users()
+            && !self.ask.is_read()
+            && !matches!(need(&self.ask), RequiredRight::Identity)
+    }
+
+    const fn is_of_users(&self) -> bool {
+        matches!(
+            self.principal,
+            Principal::Key(_) | Principal::Certificate(_)
+        )
+    }
+}
+
 impl Node {
     /// Returns the user's name for the log, or the answer that refuses the request.
     pub(super) fn authorize(
@@ -180,10 +196,7 @@ impl Node {
         request: &Request,
         out: &mut Vec<Output>,
     ) -> Result<Bytes, Stop> {
-        let is_of_users = matches!(
-            request.principal,
-            Principal::Key(_) | Principal::Certificate(_)
-        );
+        let is_of_users = request.is_of_users();
         let may_be_outdated = is_of_users && !self.knows_users();
         let is_stale = matches!(request.ask, Ask::Stale(_));
         if may_be_outdated && !is_stale && !self.knew_users() {

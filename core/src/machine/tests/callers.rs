@@ -207,6 +207,7 @@ fn a_command_takes_effect_in_time_or_never() {
     let at = |until_ms: u64, follows| Validity {
         until: ClusterTime::ZERO.plus(Duration::from_millis(until_ms)),
         follows,
+        checked: None,
     };
     let renew = |ttl_ms| Operation::Renew {
         key: path("a"),
@@ -241,20 +242,23 @@ fn a_command_takes_effect_in_time_or_never() {
 }
 
 #[test]
-fn a_late_copy_of_an_answered_request_gets_its_answer() {
+fn a_late_copy_gets_a_final_answer_and_no_grant() {
     let mut world = World::new();
     let forever = || acquire("a", Exclusive, Life::Static, 0);
     let grant = world.granted(key(1), forever());
     world.ms += 5000;
     let late = Validity {
         until: ClusterTime::ZERO,
-        follows: None,
+        ..Validity::ALWAYS
     };
-    let again = world.valid(late, key(1), forever());
-    assert!(matches!(again, Answer::Granted(again) if again.fence == grant.fence));
-    world.ask(Client::None, release("a", grant.fence));
-    world.pass(limits::DEDUPE_MS + 2000);
     let outdated = Answer::Refused(Refusal::Outdated);
+    assert_eq!(world.valid(late, key(1), forever()), outdated);
+    let released = world.ask(key(2), release("a", grant.fence));
+    assert_eq!(
+        world.valid(late, key(2), release("a", grant.fence)),
+        released
+    );
+    world.pass(limits::DEDUPE_MS + 2000);
     assert_eq!(world.valid(late, key(1), forever()), outdated);
 }
 

@@ -137,7 +137,7 @@ fn a_change_that_comes_late_is_not_made() {
     world.pass(1000);
     let late = Validity {
         until: ClusterTime::ZERO,
-        follows: None,
+        ..Validity::ALWAYS
     };
     let again = world.valid(late, Client::None, configure(seen, policy(2)));
     assert_eq!(again, Answer::Configured { mark: first });

@@ -260,3 +260,51 @@ fn a_cluster_of_the_first_level_has_no_quotas() {
     let two = ["d", "e"].map(|name| (name, Exclusive));
     world.granted(Client::None, claim(&two, 0));
 }
+
+fn disallow(world: &mut World, user: &str, locks: &str) {
+    let right = Right {
+        verb: Verb::Lock,
+        locks: locks_named(locks).unwrap(),
+        zone: Some(ZoneId::new(0)),
+        quota: UserQuota::NONE,
+    };
+    let user = user.into();
+    configured(world, Change::Disallow(Rule { user, right }));
+}
+
+#[test]
+fn a_claim_for_any_does_not_return_to_a_forbidden_lock() {
+    let mut world = world();
+    allow(&mut world, "ann", "a", 0);
+    allow(&mut world, "ann", "b", 0);
+    world.principal = "";
+    let [a, b] = ["a", "b"].map(|name| world.granted(Client::None, lease(name)).fence);
+    let mut any = claim(&[("a", Exclusive), ("b", Exclusive)], 60_000);
+    if let Operation::Acquire(acquire) = &mut any {
+        acquire.any = Some(0);
+    }
+    world.principal = "ann";
+    let (ticket, _) = world.queued(key(1), any);
+    world.principal = "";
+    world.told(Client::None, release("a", a));
+    disallow(&mut world, "ann", "b");
+    world.pass(limits::ANSWER_MS);
+    world.told(Client::None, lease("a"));
+    world.told(Client::None, release("b", b));
+    world.told(Client::None, Operation::Confirm { ticket });
+    assert!(world.inspect("b").holders.is_empty());
+}
+
+#[test]
+fn a_removed_right_costs_no_other_user_its_turn() {
+    let mut world = with_quota(0);
+    let held = world.granted(Client::None, lease("a")).fence;
+    let wait = || acquire("a", Exclusive, LEASE, 60_000);
+    world.queued(key(1), wait());
+    world.principal = "bob";
+    let (ticket, _) = world.queued(key(2), wait());
+    world.told(Client::None, release("a", held));
+    disallow(&mut world, "ann", "*");
+    let events = world.pass(1);
+    assert!(events.contains(&Event::Offered { ticket }), "{events:?}");
+}

@@ -5,6 +5,7 @@ use crate::config::Identity;
 use crate::ids::{Tag, TicketId, ZoneId};
 use crate::machine::command::Client;
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 
 /// The callers that wait for one ticket.
 #[derive(Debug, Default)]
@@ -38,6 +39,24 @@ impl Pending {
             let tags = line.tags.iter();
             tags.map(|(tag, (_, who))| (*tag, (who, line.zone), *ticket))
         })
+    }
+
+    /// The callers of a ticket, without those that have asked to leave.
+    pub(in crate::node) fn staying(&self, ticket: TicketId) -> Vec<Tag> {
+        let line = self.tickets.get(&ticket);
+        let tags = line.into_iter().flat_map(|line| line.tags.keys().copied());
+        tags.filter(|tag| !self.by_tag.contains_key(tag)).collect()
+    }
+
+    /// Whether a claim continues to wait without this caller: it belongs to a session, or converts a
+    /// grant and has a key.
+    pub(in crate::node) fn outlives_caller(&self, ticket: TicketId, tag: Tag) -> bool {
+        let line = self.tickets.get(&ticket);
+        let caller = line.and_then(|line| Some((line.converts, line.tags.get(&tag)?.0)));
+        matches!(
+            caller,
+            Some((_, Client::Session { .. }) | (true, Client::Key(_)))
+        )
     }
 
     /// Whether a caller with this identity waits for the ticket at this server.

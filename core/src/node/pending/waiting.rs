@@ -4,8 +4,10 @@ use crate::config::Identity;
 use crate::ids::{Tag, TraceId, ZoneId};
 use crate::limits::FORWARD_RETRY;
 use crate::machine::command::Client;
+use crate::node::input::Request;
 use crate::replica::message::Refused;
 use crate::time::{ClusterTime, HostTime};
+use alloc::boxed::Box;
 use bytes::Bytes;
 
 /// The caller to which an answer goes.
@@ -18,6 +20,8 @@ pub(in crate::node) struct ReplyTo {
     /// How its retries are recognized.
     pub(in crate::node) client: Client,
     pub(in crate::node) identity: Identity,
+    /// The request of a user, to check it again if rights change before it is applied.
+    pub(in crate::node) to_check: Option<Box<Request>>,
     /// Whether a caller made the request, and not this server itself.
     pub(in crate::node) is_request: bool,
     /// Whether the caller converts a grant that it holds. It relies on the lock, so the new grant

@@ -1,12 +1,13 @@
 //! Checks again whether callers may have their locks, when rights have changed since the first check.
 
 use super::{DeniedTarget, Forbidden};
-use crate::config::{Identity, Principal, Reach, Unauthenticated, Verb};
-use crate::ids::{ChangeId, ZoneId};
+use crate::config::{Identity, Reach, Unauthenticated, Verb};
+use crate::ids::ZoneId;
 use crate::machine::Found;
-use crate::machine::command::Command;
+use crate::machine::answer::{Answer, Event, Refusal};
 use crate::machine::key::Key;
 use crate::node::output::{Failure, Output, Reply};
+use crate::node::pending::say_unknown;
 use crate::node::{Node, Proofs, Secrets};
 use crate::replica::Effect;
 use alloc::boxed::Box;
@@ -48,7 +49,12 @@ impl Node {
             let reach = reaches.entry(by);
             let reach = reach.or_insert_with(|| self.reach_of(by, Verb::Lock));
             let why = self.bars(by, Found::Ticket(ticket), reach);
-            barred.extend(why.map(|why| (tag, why)));
+            // A refusal says that nothing was changed, so a claim that may still be granted gets none.
+            let goes_on = || {
+                self.pending.outlives_caller(ticket, tag)
+                    && self.machine.ticket(by.1, ticket).is_some()
+            };
+            barred.extend(why.map(|why| (tag, if goes_on() { Failure::Unknown } else { why })));
         }
         for (tag, why) in barred {
             self.gone(tag, false, effects, out);
@@ -57,11 +63,18 @@ impl Node {
         }
     }
 
-    /// Whether users or their rights have changed since the change `last`.
-    pub(in crate::node) fn has_new_rights(&self, last: ChangeId) -> bool {
-        let changes = self.machine.shared().history().rev();
-        let mut new = changes.take_while(|past| past.mark.change > last);
-        new.any(|past| past.change.is_of_rights())
+    /// Tells the callers of claims whose waits ended in an entry that changed rights to ask again.
+    /// The log answers with a timeout also if it was the right that ended.
+    pub(in crate::node) fn doubt_timeouts(&mut self, events: &[Event], out: &mut Vec<Output>) {
+        for event in events {
+            if let Event::Ended {
+                ticket,
+                answer: Answer::Refused(Refusal::WaitTimeout { .. }),
+            } = event
+            {
+                say_unknown(self.pending.ended(*ticket).tags.into_keys().collect(), out);
+            }
+        }
     }
 
     /// Why a client may no longer take the locks for which it waited. None if it may.
@@ -88,21 +101,6 @@ impl Node {
         let lock = self.machine.lock_besides(zone, found, is_meant)?;
         let user = self.user(who.principal).ok()?;
         Some(self.may_not_lock(&who.name(user.name()), zone, lock))
-    }
-
-    /// Why the log may have refused a command of this client. None if the command may be proposed
-    /// again.
-    pub(in crate::node) fn why_refused(
-        &self,
-        principal: Principal,
-        command: &Command,
-    ) -> Option<Failure> {
-        if let Err(why) = self.user(principal) {
-            return Some(Failure::Unauthenticated(why));
-        }
-        let lock = self.machine.lock_forbidden(command)?;
-        let user = String::from_utf8_lossy(&command.principal);
-        Some(self.may_not_lock(&user, command.zone, lock.clone()))
     }
 
     fn may_not_lock(&self, user: &str, zone: ZoneId, lock: Key) -> Failure {

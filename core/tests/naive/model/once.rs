@@ -66,6 +66,12 @@ impl Zone {
         {
             return Answer::Refused(self.gone(id));
         }
+        // A late copy of a claim keeps neither its grant nor its position.
+        let known = self.known(command).map(|kept| &kept.what);
+        if is_late && matches!(known, Some(What::Holds(_) | What::Waits(_))) {
+            self.again(command, now, limits);
+            return Answer::Refused(Refusal::Outdated);
+        }
         if let Some(ticket) = self.waits_as(command) {
             self.client_asks(ticket, command.command_id, now, limits);
             self.serve(now, limits, seen, said);

@@ -5,6 +5,19 @@ use crate::limits::VALUE_BYTES_MAX;
 use crate::machine::key::Value;
 
 #[test]
+fn the_validity_of_a_command_has_golden_bytes() {
+    let ticket = TicketId::new(7);
+    let mut command = command(Client::None, Operation::Cancel { ticket });
+    command.validity.until = crate::time::ClusterTime::from_nanos(9);
+    for (checked, end) in [(None, "1a050900040107"), (Some(5), "1d06090005040107")] {
+        command.validity.checked = checked.map(ChangeId::new);
+        let encoded = encode(&command);
+        assert!(hex(&encoded).ends_with(end), "{}", hex(&encoded));
+        assert_eq!(decode(&encoded).as_ref(), Ok(&command));
+    }
+}
+
+#[test]
 fn a_claim_with_more_terms_has_golden_bytes() {
     let Operation::Acquire(claim) = acquire() else {
         panic!("a claim")

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::limits::PLACE_KEPT;
+use crate::node::input::Admin;
 use crate::query::SessionContents;
 
 /// A claim without a timeout.
@@ -191,4 +192,86 @@ fn a_late_copy_of_a_session_s_request_takes_nothing_from_its_client() {
     world.run(MS * 2_000);
     assert_eq!(grant(&world, again).0.life, Life::Static);
     assert!(belongings(&mut world, session).grants.is_empty());
+}
+
+#[test]
+fn a_lost_answer_ends_no_lock_that_a_second_connection_got() {
+    let mut world = cluster();
+    let held = world.ask(1, Client::None, acquire("a", 0));
+    let [first, second] = [(); 2].map(|()| world.ask(3, key(1), forever("a", 60_000)));
+    world.run(MS * 50);
+    let proof = proof(&grant(&world, held));
+    world.ask(1, Client::None, Ask::release(proof));
+    world.run(MS * 50);
+    assert_eq!(grant(&world, second).0.remaining_ms, None);
+    // The HTTP API reports an answer whose connection has closed.
+    let Some(Reply::Decided { unheard, .. }) = world.reply(first).cloned() else {
+        panic!("{:?}", world.reply(first));
+    };
+    if let Some(lost) = unheard {
+        world.principal = Principal::Itself;
+        world.ask(3, Client::None, Ask::Admin(Admin::Unheard(lost)));
+        world.principal = Principal::Local;
+    }
+    world.run(PLACE_KEPT + MS * 1_000);
+    assert!(is_held(&mut world, "a"));
+}
+
+#[test]
+fn a_static_claim_that_leaves_with_a_202_is_not_answered_with_a_session_lock() {
+    let mut world = cluster();
+    let session = open(&mut world, 60_000);
+    let held = world.ask(1, Client::None, acquire("a", 0));
+    let tag = world.ask(3, numbered(session, 1), forever("a", 60_000));
+    world.run(MS * 50);
+    world.cut.push((1, 3)); // server 3 hears late of the offer
+    let proof = proof(&grant(&world, held));
+    world.ask(1, Client::None, Ask::release(proof));
+    world.run(MS * 5);
+    world.step(3, Input::Gone { tag, returns: true });
+    world.run(MS * 5);
+    world.cut.clear();
+    world.run(MS * 1_000);
+    assert!(matches!(world.answer(tag), Answer::Queued { .. }));
+    let again = world.ask(3, numbered(session, 1), forever("a", 0));
+    world.run(MS * 50);
+    assert_eq!(grant(&world, again).0.life, Life::Static);
+}
+
+#[test]
+fn a_copy_after_its_time_does_not_keep_a_static_lock() {
+    let mut world = cluster();
+    world.cut.push((1, 2)); // the answer will be late
+    let first = world.ask(2, key(1), forever("a", 0));
+    world.step(2, gone(first));
+    world.cut.clear();
+    world.run(MS * 1_000);
+    let (again, input) = world.request(key(1), forever("a", 0));
+    world.step(3, input);
+    let late = core::mem::take(&mut world.net);
+    world.step(3, gone(again));
+    world.run(MS * 11_000);
+    world.ask(1, Client::None, acquire("other", 0)); // agreed time reaches server 3
+    world.run(MS * 2_000);
+    world.net.extend(late);
+    world.run(PLACE_KEPT * 2);
+    assert!(!is_held(&mut world, "a"));
+}
+
+#[test]
+fn an_overtaken_copy_is_not_cancelled_with_the_later_one() {
+    let mut world = cluster();
+    world.ask(1, Client::None, forever("a", 0));
+    let (stays, input) = world.request(key(1), acquire("a", 600_000));
+    world.step(3, input);
+    let late = core::mem::take(&mut world.net);
+    let leaves = world.ask(3, key(1), acquire("a", 600_000));
+    world.run(MS * 5);
+    world.net.extend(late); // before the report
+    world.step(3, gone(leaves));
+    world.run(MS * 50);
+    assert_eq!(world.reply(stays), Some(&Reply::Failed(Failure::Unknown)));
+    let again = world.ask(3, key(1), acquire("a", 600_000));
+    world.run(PLACE_KEPT + MS * 2_000);
+    assert!(matches!(world.answer(again), Answer::Queued { .. }));
 }

@@ -1,7 +1,11 @@
 //! Servers that cannot reach the leader, or each other, while users ask them for locks.
 
-use super::waiting::{LOCK, is_free, rule};
+use super::guesses::{ask_in, session_with};
+use super::waiting::{LOCK, is_free, only_another_key, rule};
 use super::*;
+use crate::config::Policy;
+use crate::ids::RequestId;
+use crate::limits::CONFIG_HISTORY_MAX;
 
 /// Three servers, and the user `ci`, who may lock `deploy/*`. Returns a server besides the first one
 /// that does not lead.
@@ -40,17 +44,10 @@ fn a_user_waits_for_the_next_leader_like_a_client_without_a_key() {
 
 #[test]
 fn a_server_that_was_cut_off_gets_no_lock_for_a_user_that_lost_its_right() {
-    let only = Change::ApiKey {
-        user: "ci".into(),
-        hash: KeyHash::of("another key"),
-        ttl_ms: YEAR_MS,
-        is_only: true,
-        right: None,
-    };
     let changes = [
         Change::Disallow(rule("ci")),
         Change::RemoveUser("ci".into()),
-        only,
+        only_another_key("ci"),
     ];
     for change in changes {
         let (mut world, far) = three();
@@ -68,5 +65,68 @@ fn a_server_that_was_cut_off_gets_no_lock_for_a_user_that_lost_its_right() {
         };
         assert!(is_told, "{reply:?}");
         assert!(is_free(&world));
+    }
+}
+
+fn heal(world: &mut World) {
+    world.run(MS * 2_000);
+    world.cut.clear();
+    world.run(MS * 2_000);
+}
+
+#[test]
+fn a_replaced_api_key_gets_no_lock_by_asking_twice() {
+    let (mut world, far) = three();
+    world.isolate(far);
+    world.principal = key_of("ci");
+    let client = Client::Key(RequestId::new(7));
+    let tags = [(); 2].map(|()| world.ask(far, client, acquire(LOCK, 0)));
+    world.principal = Principal::Local;
+    configure(&mut world, only_another_key("ci"));
+    heal(&mut world);
+    for tag in tags {
+        let reply = world.reply(tag);
+        let is_refused = matches!(reply, Some(Reply::Failed(Failure::Unauthenticated(_))));
+        assert!(is_refused, "{reply:?}");
+    }
+    assert!(is_free(&world));
+}
+
+#[test]
+fn other_changes_do_not_hide_that_a_right_was_removed() {
+    let (mut world, far) = three();
+    world.isolate(far);
+    let tag = ask_at(&mut world, far, LOCK);
+    configure(&mut world, Change::Disallow(rule("ci")));
+    for _ in 0..CONFIG_HISTORY_MAX {
+        configure(&mut world, Change::Policy(Policy::default()));
+    }
+    heal(&mut world);
+    assert!(world.reply(tag).is_some_and(is_forbidden));
+    assert!(is_free(&world));
+}
+
+/// The user is removed meanwhile, or the session takes a lock beyond the user's rights.
+#[test]
+fn a_server_that_was_cut_off_ends_no_session_without_the_right() {
+    for is_removed in [true, false] {
+        let (mut world, far) = three();
+        add_user(&mut world, "olga", right(Verb::Force, "deploy/*", Some(0)));
+        let session = session_with(&mut world, "", LOCK);
+        world.run(MS * 200);
+        world.isolate(far);
+        world.principal = key_of("olga");
+        let cause = cause();
+        let tag = world.ask(far, Client::None, Ask::Kill(Kill { session, cause }));
+        world.principal = Principal::Local;
+        assert_eq!(world.reply(tag), None);
+        if is_removed {
+            configure(&mut world, Change::RemoveUser("olga".into()));
+        } else {
+            ask_in(&mut world, "", (session, 2), "secret/x");
+        }
+        heal(&mut world);
+        assert!(world.reply(tag).is_some(), "{is_removed}");
+        assert!(!is_free(&world), "{is_removed}");
     }
 }

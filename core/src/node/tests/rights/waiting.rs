@@ -67,6 +67,17 @@ pub(super) fn rule(user: &str) -> Rule {
     }
 }
 
+/// Replaces all API keys of a user.
+pub(super) fn only_another_key(user: &str) -> Change {
+    Change::ApiKey {
+        user: user.into(),
+        hash: KeyHash::of("another key"),
+        ttl_ms: YEAR_MS,
+        is_only: true,
+        right: None,
+    }
+}
+
 #[test]
 fn a_user_that_loses_its_right_waits_no_more() {
     let removals = [
@@ -357,4 +368,63 @@ fn an_api_key_ends_with_its_authority_also_for_those_who_wait() {
         assert!(matches!(with_new, Reply::Me { .. }));
     }
     assert!(matches!(world.answer(stays), Answer::Queued { .. }));
+}
+
+/// The session may go on with the new key, and then gets the lock.
+#[test]
+fn a_session_whose_api_key_is_replaced_is_not_told_that_its_claim_has_ended() {
+    let mut world = world();
+    granted(&mut world, "", acquire(LOCK, 0));
+    let session = clients(&mut world, "lock")[2];
+    let tag = wait(&mut world, "lock", &[session])[0];
+    configure(&mut world, only_another_key("lock"));
+    assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::Unknown)));
+}
+
+#[test]
+fn a_conversion_that_is_forbidden_leaves_its_grant_as_it_was() {
+    let mut world = world();
+    let life = Life::Lease { ttl_ms: 10_000 };
+    let shared = || Ask::Acquire(Acquire::of(Parts::one(path(LOCK), Mode::Shared), life));
+    let other = granted(&mut world, "", shared());
+    let own = granted(&mut world, "lock", shared());
+    let fence = own.fence;
+    let session = clients(&mut world, "lock")[2];
+    let convert = own.convert(Parts::one(path(LOCK), Mode::Exclusive), WAIT_MS);
+    world.principal = key_of("lock");
+    let tag = world.ask(1, session, Ask::Convert(convert));
+    world.run(MS * 20);
+    world.principal = Principal::Local;
+    configure(&mut world, Change::Disallow(rule("lock")));
+    assert!(world.reply(tag).is_some_and(is_forbidden));
+    ask_as(&mut world, "", Ask::release(other));
+    let machine = world.nodes[&1].view().machine;
+    let view = crate::query::inspect(machine, ZoneId::default(), &path(LOCK), machine.stamp());
+    assert_eq!(view.holders[0].fence, fence);
+}
+
+/// Proposes a change in one entry with the next request.
+fn configure_with_next(world: &mut World, change: Change) {
+    let seen = world.nodes[&1].view().machine.shared().mark().change;
+    let (_, change) = world.request(Client::None, configured(seen, change));
+    let node = world.nodes.get_mut(&1).unwrap();
+    node.step(world.now, change, &mut Vec::new());
+}
+
+#[test]
+fn a_forbidden_wait_does_not_time_out() {
+    let mut world = world();
+    let held = granted(&mut world, "", acquire(LOCK, 0));
+    let tag = wait(&mut world, "lock", &[Client::None])[0];
+    configure_with_next(&mut world, Change::Disallow(rule("lock")));
+    ask_as(&mut world, "", Ask::release(held));
+    assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::Unknown)));
+}
+
+#[test]
+fn a_request_that_a_change_of_other_rights_overtakes_is_done() {
+    let mut world = world();
+    configure_with_next(&mut world, Change::Allow(rule("other")));
+    granted(&mut world, "lock", acquire(LOCK, 0));
+    assert!(!is_free(&world));
 }
