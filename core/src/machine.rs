@@ -80,6 +80,7 @@ mod quota;
 mod reenter;
 mod revoke;
 mod rights;
+pub(crate) mod schema;
 mod session;
 mod session_list;
 mod settle;

@@ -4,6 +4,7 @@ use super::UserFull;
 use super::command::{Cause, CommandId, Life, Mode};
 use super::key::{Doubt, Key};
 use super::parts::Parts;
+use super::schema::schema;
 use super::tags::Tags;
 use crate::config::ChangeConflict;
 use crate::config::ConfigVersion;
@@ -62,9 +63,11 @@ impl Grant {
     }
 }
 
-/// The log's answer to a command. A refusal is an answer, not an error.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Answer {
+schema! { answers [
+    /// The log's answer to a command. A refusal is an answer, not an error.
+    #[derive(Clone, Debug, Eq, PartialEq)]
+    pub enum Answer
+] {
     /// The claim was granted.
     Granted(Grant),
     /// The claim waits. Its outcome follows as an [`Event`].
@@ -90,13 +93,6 @@ pub enum Answer {
         /// How many entries are left. The grant ended if this is zero.
         entered: u32,
     },
-    /// The grant ended, and its locks went to the claim of a ticket before all others.
-    Transferred {
-        /// The fence of the grant that ended.
-        fence: Fence,
-        /// The ticket that got the locks. If it has no session, they were offered to it (rule 32).
-        to: TicketId,
-    },
     /// The grant was renewed.
     Renewed {
         /// The fence of the grant.
@@ -105,23 +101,6 @@ pub enum Answer {
         ttl_ms: u64,
         /// The latest end of a revoked grant, in milliseconds. Renewals do not extend it.
         revoked_ms: Option<u64>,
-    },
-    /// The grant was converted to less, or to as much, and keeps its fence.
-    Converted {
-        /// The fence of the grant.
-        fence: Fence,
-    },
-    /// The claim does not wait any more.
-    Cancelled {
-        /// The ticket of the claim.
-        ticket: TicketId,
-    },
-    /// The session is open.
-    SessionOpened {
-        /// The number of the session.
-        session: SessionId,
-        /// How long the session outlives its last keep-alive, in agreed time.
-        ttl_ms: u64,
     },
     /// The session was kept alive, with its grants.
     KeptAlive {
@@ -132,26 +111,6 @@ pub enum Answer {
         /// Grants that operators took or revoked, so they are not extended. Each is listed until it
         /// is released, or as long as the session lives.
         taken: Vec<Taken>,
-    },
-    /// The session was closed.
-    SessionClosed {
-        /// The number of the session.
-        session: SessionId,
-    },
-    /// The lock has a new number of permits.
-    Resized {
-        /// The new number of permits.
-        capacity: u32,
-    },
-    /// The data was written on the lock.
-    Written {
-        /// The version of the data. Zero if there is none any more.
-        version: Version,
-    },
-    /// The fence passed the lock's gate.
-    Passed {
-        /// The lowest fence that may still pass. Zero if there is no gate.
-        gate: Fence,
     },
     /// An operator took the grant from its holder, who may not know it, or revoked it.
     Forced {
@@ -183,7 +142,7 @@ pub enum Answer {
     },
     /// The command was refused and changed nothing.
     Refused(Refusal),
-}
+}}
 
 /// A grant that an operator took or revoked.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

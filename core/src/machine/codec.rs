@@ -5,8 +5,8 @@
 //! client  = 0 | 1 request-id | 2 session seq done-through
 //! id      = node  boot  seq
 //! ```
-//! The body is a byte string. Its number tells which values it has, as the table `formats!` lists
-//! them. `field` has the encoding of each kind of value. Released formats never change:
+//! The body is a byte string. Its number tells which values it has, as `schema.rs` and the table
+//! `formats!` list them. `field` has the encoding of each kind of value. Released formats never change:
 //! `codec/tests.rs` holds golden bytes. A command that needs more values gets a further row.
 
 use super::command::{
@@ -15,6 +15,7 @@ use super::command::{
 };
 use super::key::KeyError;
 use super::parts::PartsError;
+use super::schema::schema;
 use crate::ids::ZoneId;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -95,56 +96,54 @@ const CHECKED: u16 = 29;
 ///
 /// Number 1 is taken: the first release reads it as a claim, in a form that no release writes.
 macro_rules! formats {
-    ($($number:tt $operation:ident $shape:tt = $($field:ident)+;)+) => {
+    ($({ $([$($number:tt)?] $operation:ident $shape:tt = $fields:tt;)+ })+) => {
         /// Encodes an operation, and returns the number of its format.
-        fn encode_body(operation: &Operation, to: &mut Vec<u8>) -> u16 {
+        pub(super) fn encode_body(operation: &Operation, to: &mut Vec<u8>) -> u16 {
             match operation {
-                $(Operation::$operation $shape => {
-                    $($field.put(to);)+
+                $($($(Operation::$operation $shape => {
+                    values!(put to $fields);
                     $number
-                })+
+                })?)+)+
                 Operation::Acquire(acquire) => claim::put(acquire, to),
             }
         }
 
         fn decode_body(number: u16, from: &mut Source) -> Result<Operation, CodecError> {
             Ok(match number {
-                $($number => {
-                    $(let $field = Field::take(from)?;)+
+                $($($($number => {
+                    values!(take from $fields);
                     Operation::$operation $shape
-                })+
+                })?)+)+
                 _ => Operation::Acquire(claim::take(number, from)?),
             })
         }
     };
 }
 
-formats! {
-    2 Release { key, fence, all: false } = key fence;
-    13 Release { key, fence, all: true } = key fence;
-    20 Transfer { key, fence, to: ticket } = key fence ticket;
-    RENEW Renew { key, fence, ttl_ms } = key fence ttl_ms;
-    14 Convert(Convert { fence, parts, wait_ms }) = fence parts wait_ms;
-    4 Cancel { ticket } = ticket;
-    5 Confirm { ticket } = ticket;
-    27 CallerLeft { ticket, last, returns } = ticket last returns;
-    28 Unheard(Unheard { fence, session, request }) = fence session request;
-    6 OpenSession { ttl_ms, identifier, threads: false, grace_ms: None } = ttl_ms identifier;
-    30 OpenSession { ttl_ms, identifier, threads: true, grace_ms: None } = ttl_ms identifier;
-    23 OpenSession { ttl_ms, identifier, threads, grace_ms: Some(grace_ms) }
-        = ttl_ms identifier threads grace_ms;
-    KEEP_ALIVE KeepAlive { session } = session;
-    24 Detach { session } = session;
-    8 CloseSession { session } = session;
-    11 Resize { key, capacity } = key capacity;
-    21 Write(Write { key, fence, expect, value, labels, taints })
-        = key fence expect value labels taints;
-    25 Pass { key, fence } = key fence;
-    15 Force(Force { key, fence, after_ms: None, cause }) = key fence cause;
-    18 Force(Force { key, fence, after_ms: Some(after_ms), cause }) = key fence cause after_ms;
-    16 Kill(Kill { session, cause }) = session cause;
-    CONFIGURE Configure(Configure { expect, by, change }) = expect by change;
+macro_rules! values {
+    (put $to:ident ($($field:ident)+)) => { $($field.put($to);)+ };
+    (take $from:ident ($($field:ident)+)) => { $(let $field = Field::take($from)?;)+ };
 }
+
+schema! { log [formats!] {{
+    [2] Release { key, fence, all: false } = (key fence);
+    [13] Release { key, fence, all: true } = (key fence);
+    [14] Convert(Convert { fence, parts, wait_ms }) = (fence parts wait_ms);
+    [5] Confirm { ticket } = (ticket);
+    [27] CallerLeft { ticket, last, returns } = (ticket last returns);
+    [28] Unheard(Unheard { fence, session, request }) = (fence session request);
+    [6] OpenSession { ttl_ms, identifier, threads: false, grace_ms: None } = (ttl_ms identifier);
+    [30] OpenSession { ttl_ms, identifier, threads: true, grace_ms: None } = (ttl_ms identifier);
+    [23] OpenSession { ttl_ms, identifier, threads, grace_ms: Some(grace_ms) }
+        = (ttl_ms identifier threads grace_ms);
+    [24] Detach { session } = (session);
+    [21] Write(Write { key, fence, expect, value, labels, taints })
+        = (key fence expect value labels taints);
+    [15] Force(Force { key, fence, after_ms: None, cause }) = (key fence cause);
+    [18] Force(Force { key, fence, after_ms: Some(after_ms), cause }) = (key fence cause after_ms);
+    [16] Kill(Kill { session, cause }) = (session cause);
+    [CONFIGURE] Configure(Configure { expect, by, change }) = (expect by change);
+}}}
 
 /// Encodes `command`. It does not check the limits, which [`Command::check`] does.
 pub fn encode(command: &Command) -> Bytes {

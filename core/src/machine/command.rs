@@ -1,7 +1,9 @@
 //! Commands: changes of the replicated state, as the log carries them.
 
 use super::key::Key;
+use super::level::Level;
 use super::parts::Parts;
+use super::schema::schema;
 use super::tags::Tags;
 use crate::config::Change;
 use crate::ids::{Boot, ChangeId, Fence, NodeId, RequestSeq, SessionId, TicketId, Version, ZoneId};
@@ -192,44 +194,13 @@ pub enum Life {
     },
 }
 
-/// The change that a command requests.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Operation {
+schema! { operations [
+    /// The change that a command requests. `schema.rs` defines most variants.
+    #[derive(Clone, Debug, Eq, PartialEq)]
+    pub enum Operation
+] {
     /// Take locks, or wait for them in their queues.
     Acquire(Acquire),
-    /// Release a grant. The server that took the request has checked the proof (rule 24).
-    Release {
-        /// The key of any lock of the grant.
-        key: Key,
-        /// The fence of the grant.
-        fence: Fence,
-        /// Whether to end all entries of a re-entrant grant, instead of one.
-        all: bool,
-    },
-    /// Release a grant, and give its locks to the claim of a ticket before all others. If that
-    /// claim cannot get all of its locks, nothing changes.
-    Transfer {
-        /// The key of any lock of the grant.
-        key: Key,
-        /// The fence of the grant.
-        fence: Fence,
-        /// The ticket of the claim, which waits for a lock of the grant.
-        to: TicketId,
-    },
-    /// Extend a lease by its ttl, counted from the entry of this command.
-    Renew {
-        /// The key of any lock of the grant.
-        key: Key,
-        /// The fence of the grant.
-        fence: Fence,
-        /// The new ttl. `None` keeps the present one.
-        ttl_ms: Option<u64>,
-    },
-    /// End the wait of a claim.
-    Cancel {
-        /// The ticket of the claim.
-        ticket: TicketId,
-    },
     /// Report that a server has no client of a waiting claim any more. Only servers send this.
     CallerLeft {
         /// The ticket of the claim.
@@ -246,43 +217,10 @@ pub enum Operation {
         /// The ticket that is offered its locks.
         ticket: TicketId,
     },
-    /// Open a session.
-    OpenSession {
-        /// How long the session outlives its last keep-alive, in milliseconds of agreed time.
-        ttl_ms: u64,
-        /// The session's identifier: empty, or unique among the live sessions of the zone.
-        identifier: Bytes,
-        /// Whether the client has several threads. While one waits, another may release what it
-        /// waits for, so deadlocks are not searched. With a single thread, a claim that would make
-        /// the session wait for itself is refused.
-        threads: bool,
-        /// How long the session outlives its client's last connection to any server, in
-        /// milliseconds of agreed time. `None` if it does not depend on connections.
-        grace_ms: Option<u64>,
-    },
-    /// Extend a session and all its grants by the session's ttl. It is never answered from memory
-    /// (rule 15).
-    KeepAlive {
-        /// The session.
-        session: SessionId,
-    },
     /// Report that a server has no connection of the session's client any more.
     Detach {
         /// The session.
         session: SessionId,
-    },
-    /// Close the session and release its grants.
-    CloseSession {
-        /// The session.
-        session: SessionId,
-    },
-    /// Change the number of permits of a lock. No holder loses permits. After a reduction nothing
-    /// is granted until it fits.
-    Resize {
-        /// The key of the lock.
-        key: Key,
-        /// The new number of permits.
-        capacity: u32,
     },
     /// Change the modes of a grant. If it gets less, or as much, it keeps its fence and changes at
     /// once. If it gets more, it waits before all claims that hold nothing, and is granted again
@@ -296,15 +234,7 @@ pub enum Operation {
     Kill(Kill),
     /// Write data on a lock, held or free.
     Write(Write),
-    /// Let a fence pass the gate of a lock, unless a higher one has passed. It is for a store that
-    /// cannot remember the highest fence that it has seen.
-    Pass {
-        /// The key of the lock, held or free.
-        key: Key,
-        /// The fence of a grant of the lock. `None` removes the gate.
-        fence: Option<Fence>,
-    },
-}
+}}
 
 /// An answer with a static grant, which its client can ask for again. If the client does not get it,
 /// the grant may have to end.
@@ -327,45 +257,30 @@ impl Operation {
         )
     }
 
+    /// The level from which all servers know the command.
+    pub(crate) const fn since(&self) -> Level {
+        schema!(since [match self] {
+            Self::Configure(configure) if configure.change.is_of_rights() => Level::IN_TIME,
+            Self::CallerLeft { .. } | Self::Unheard(_) => Level::IN_TIME,
+            Self::Acquire(_) | Self::Convert(_) | Self::Write(_) | Self::Force(_) | Self::Kill(_)
+            | Self::Configure(_) | Self::Confirm { .. } | Self::Detach { .. } => Level::FIRST,
+        })
+    }
+
     fn check(&self, client: Client) -> Result<(), &'static str> {
-        match self {
+        schema!(check [match self] {
             Self::Acquire(acquire) => acquire.check(client),
             Self::Convert(convert) => convert.check(),
-            Self::Renew { ttl_ms, .. } => ttl_ms.map_or(Ok(()), check_ttl),
-            Self::OpenSession {
-                ttl_ms,
-                identifier,
-                threads: _,
-                grace_ms,
-            } => {
-                if grace_ms.is_some_and(|grace_ms| grace_ms < GRACE_MS_MIN) {
-                    return Err("the grace of a session must be at least 2 s");
-                }
-                if identifier.len() > IDENTIFIER_BYTES_MAX {
-                    return Err("the session's identifier is too long");
-                }
-                check_ttl(*ttl_ms)
-            }
-            Self::Resize { capacity, .. } => check_capacity(*capacity),
             Self::Configure(configure) => configure.change.check_from(&configure.by),
-            Self::Force(force) => {
-                check_wait(force.after_ms.unwrap_or(0))?;
-                force.cause.check()
-            }
+            Self::Force(force) => check_wait(force.after_ms.unwrap_or(0)).and(force.cause.check()),
             Self::Kill(kill) => kill.cause.check(),
             Self::Write(write) => write.check(),
             Self::Detach { .. } | Self::CallerLeft { .. } | Self::Unheard { .. } => {
                 let is_own = (client == Client::None).then_some(());
                 is_own.ok_or("only servers can send this command")
             }
-            Self::Pass { .. }
-            | Self::Release { .. }
-            | Self::Transfer { .. }
-            | Self::Cancel { .. }
-            | Self::Confirm { .. }
-            | Self::KeepAlive { .. }
-            | Self::CloseSession { .. } => Ok(()),
-        }
+            Self::Confirm { .. } => Ok(()),
+        })
     }
 }
 
@@ -425,6 +340,20 @@ impl Convert {
         check_wait(self.wait_ms)?;
         self.parts.iter().try_for_each(|part| part.mode.check())
     }
+}
+
+fn check_session(
+    ttl_ms: u64,
+    identifier: &[u8],
+    grace_ms: Option<u64>,
+) -> Result<(), &'static str> {
+    if grace_ms.is_some_and(|grace_ms| grace_ms < GRACE_MS_MIN) {
+        return Err("the grace of a session must be at least 2 s");
+    }
+    if identifier.len() > IDENTIFIER_BYTES_MAX {
+        return Err("the session's identifier is too long");
+    }
+    check_ttl(ttl_ms)
 }
 
 const fn check_wait(wait_ms: u64) -> Result<(), &'static str> {

@@ -1,6 +1,7 @@
 //! Executes each request once, and answers retries (docs/GUARANTEES.md, promise 7, rule 38).
 
 use super::answer::{Answer, Event, Refusal, Table as Limited};
+use super::codec;
 use super::command::{Acquire, Client, Command, Force, Life, Mode, Operation, Write};
 use super::index::Hasher;
 use super::level::Level;
@@ -56,6 +57,13 @@ impl Hasher {
 
 /// A hash of what makes two requests different. The wait does not count, because a retry may wait
 /// for a shorter time. Neither does the holder's name, since a retry may come from another address.
+///
+/// Snapshots keep the hashes, so commands of the first release keep their forms. All others are hashed
+/// as the log has them.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "the list of the first release is complete"
+)]
 fn content_hash(command: &Command, scratch: &mut Vec<u8>) -> u64 {
     scratch.clear();
     match &command.operation {
@@ -117,11 +125,9 @@ fn content_hash(command: &Command, scratch: &mut Vec<u8>) -> u64 {
             fixed(scratch, 24, &[fence.map_or(0, Fence::get)]);
             scratch.extend_from_slice(key.as_bytes());
         }
-        Operation::Detach { .. } | Operation::CallerLeft { .. } | Operation::Unheard { .. } => {
-            panic!("servers don't number what they say on their own")
-        }
-        Operation::Configure(_) => {
-            panic!("a change of the configuration is known by what it follows")
+        operation => {
+            let number = codec::encode_body(operation, scratch);
+            fixed(scratch, 0, &[number.into()]);
         }
     }
     hash64_after(hash64(&command.principal), scratch)

@@ -4,10 +4,9 @@
 //! the first. Trying a command on a copy of the machine would take too long for an answer.
 
 use super::answer::{Blocker, Refusal};
-use super::command::{Acquire, Client, Command, Convert, Kill, Operation};
+use super::command::{Acquire, Client, Command, Convert, Operation};
 use super::convert::ConversionStep;
 use super::hold::Wanted;
-use super::operate::Released;
 use super::order;
 use super::parts::Parts;
 use super::plan::{Asked, Judged, known};
@@ -18,7 +17,6 @@ use super::wait_queue::position_behind;
 use super::{Machine, Origin};
 use crate::ids::{SessionId, ZoneId};
 use crate::limits::BLOCKERS_SHOWN_MAX;
-use alloc::vec;
 use alloc::vec::Vec;
 
 /// What would become of a command if it were applied at once.
@@ -50,63 +48,12 @@ impl Machine {
         self.foresee(command).unwrap_or_else(DryRun::Fail)
     }
 
-    fn foresee(&self, command: &Command) -> Result<DryRun, Refusal> {
-        let zone = command.zone;
-        let session = self.session_that_asks(command)?;
-        let origin = Origin::after(self.applied);
-        let ends = match &command.operation {
-            Operation::Acquire(acquire) => {
-                let acquire = self.choice_of((zone, &command.principal), acquire)?;
-                return self.foresee_claim(command, &acquire, session);
-            }
-            Operation::Convert(convert) => return self.foresee_conversion(zone, convert, session),
-            Operation::Release { key, fence, all } => {
-                let is_known = command.client != Client::None;
-                match self.judge_release((zone, key, *fence), *all, is_known)? {
-                    Released::Grant(at) => vec![at],
-                    Released::Entry(_) | Released::Already(_) => vec![],
-                }
-            }
-            Operation::Transfer { key, fence, to } => {
-                vec![self.next_by_wish((zone, key, *fence), *to)?.0]
-            }
-            Operation::Force(force) => vec![self.judge_force(zone, force)?.0],
-            Operation::Kill(Kill { session, .. }) => {
-                let found = self.session_of(zone, *session);
-                self.ended_with(found.ok_or(Refusal::NoSuchSession)?)
-            }
-            Operation::CloseSession { session } => {
-                self.ended_with(self.living_session(zone, *session)?)
-            }
-            Operation::KeepAlive { session } => none(self.living_session(zone, *session)?),
-            Operation::Renew { key, fence, .. } => none(self.judge_renewal(zone, key, *fence)?),
-            Operation::Cancel { ticket } => none(self.ticket_to_cancel(zone, *ticket, session)?),
-            Operation::OpenSession { identifier, .. } => {
-                none(self.judge_session(command, identifier)?)
-            }
-            Operation::Resize { key, .. } => none(self.lock_with_permits(zone, key)?),
-            Operation::Write(write) => none(self.judge_write(origin, zone, write)?),
-            Operation::Pass { key, fence } => none(self.judge_pass(zone, key, *fence)?),
-            Operation::Configure(change) => none(self.judge_change(origin, command, change)?),
-            Operation::Confirm { .. }
-            | Operation::Detach { .. }
-            | Operation::CallerLeft { .. }
-            | Operation::Unheard { .. } => {
-                let what = "only servers send this command, so it can't be explained";
-                return Err(Refusal::Invalid { what });
-            }
-        };
-        let ends = ends
-            .into_iter()
-            .map(|at| self.as_blocker(at, &self.parts_held(at)));
-        Ok(DryRun::Do {
-            ends: ends.collect(),
-        })
-    }
-
     /// The session that numbers a command, if any. It does not matter for renewals and changes of
     /// the configuration, which are never answered from memory.
-    fn session_that_asks(&self, command: &Command) -> Result<Option<Ref<Session>>, Refusal> {
+    pub(super) fn session_that_asks(
+        &self,
+        command: &Command,
+    ) -> Result<Option<Ref<Session>>, Refusal> {
         let is_numbered = !matches!(
             command.operation,
             Operation::Renew { .. } | Operation::KeepAlive { .. } | Operation::Configure(_)
@@ -119,7 +66,7 @@ impl Machine {
         }
     }
 
-    fn foresee_claim(
+    pub(super) fn foresee_claim(
         &self,
         command: &Command,
         acquire: &Acquire,
@@ -159,7 +106,7 @@ impl Machine {
         })
     }
 
-    fn foresee_conversion(
+    pub(super) fn foresee_conversion(
         &self,
         zone: ZoneId,
         convert: &Convert,
@@ -188,13 +135,17 @@ impl Machine {
         }
     }
 
-    fn living_session(&self, zone: ZoneId, id: SessionId) -> Result<Ref<Session>, Refusal> {
+    pub(super) fn living_session(
+        &self,
+        zone: ZoneId,
+        id: SessionId,
+    ) -> Result<Ref<Session>, Refusal> {
         let found = self.session_of(zone, id);
         found.ok_or_else(|| self.why_gone(zone, id))
     }
 
     /// Some of the grants that would end with a session.
-    fn ended_with(&self, session: Ref<Session>) -> Vec<Ref<Grant>> {
+    pub(super) fn ended_with(&self, session: Ref<Session>) -> Vec<Ref<Grant>> {
         let grants = self.grants_at(self.sessions.at(session));
         let alive = grants.filter(|at| self.is_alive(self.grants.at(*at)));
         alive.take(BLOCKERS_SHOWN_MAX).collect()
@@ -208,9 +159,4 @@ impl Machine {
         });
         position_behind(before, any)
     }
-}
-
-/// No holder would lose a lock.
-fn none<T>(_: T) -> Vec<Ref<Grant>> {
-    vec![]
 }

@@ -1,8 +1,9 @@
-//! The effect of each command, once it is known to be new.
+//! The effect of each command once it is known to be new, and its dry run.
 
 use super::answer::{Answer, Event, Refusal, Table as Limited};
-use super::command::{Acquire, Command, CommandId, Life, Mode, Operation};
+use super::command::{Acquire, Client, Command, CommandId, Kill, Life, Mode, Operation};
 use super::dedup::RequestSource;
+use super::dry_run::DryRun;
 use super::history::What;
 use super::hold::{Terms, Wanted};
 use super::holder_counts::PackedMode;
@@ -17,6 +18,7 @@ use super::{Machine, Origin};
 use crate::ids::{Fence, TicketId, ZoneId};
 use alloc::borrow::Cow;
 use alloc::format;
+use alloc::vec;
 use alloc::vec::Vec;
 
 impl Machine {
@@ -84,6 +86,61 @@ impl Machine {
             Operation::Configure(_) => panic!("a change of the configuration asks for no lock"),
         };
         (answer, None)
+    }
+
+    /// What would become of a command. Each arm calls the function by which [`Self::operate`] decides.
+    pub(super) fn foresee(&self, command: &Command) -> Result<DryRun, Refusal> {
+        let zone = command.zone;
+        let session = self.session_that_asks(command)?;
+        let origin = Origin::after(self.applied);
+        let ends = match &command.operation {
+            Operation::Acquire(acquire) => {
+                let acquire = self.choice_of((zone, &command.principal), acquire)?;
+                return self.foresee_claim(command, &acquire, session);
+            }
+            Operation::Convert(convert) => return self.foresee_conversion(zone, convert, session),
+            Operation::Release { key, fence, all } => {
+                let is_known = command.client != Client::None;
+                match self.judge_release((zone, key, *fence), *all, is_known)? {
+                    Released::Grant(at) => vec![at],
+                    Released::Entry(_) | Released::Already(_) => vec![],
+                }
+            }
+            Operation::Transfer { key, fence, to } => {
+                vec![self.next_by_wish((zone, key, *fence), *to)?.0]
+            }
+            Operation::Force(force) => vec![self.judge_force(zone, force)?.0],
+            Operation::Kill(Kill { session, .. }) => {
+                let found = self.session_of(zone, *session);
+                self.ended_with(found.ok_or(Refusal::NoSuchSession)?)
+            }
+            Operation::CloseSession { session } => {
+                self.ended_with(self.living_session(zone, *session)?)
+            }
+            Operation::KeepAlive { session } => none(self.living_session(zone, *session)?),
+            Operation::Renew { key, fence, .. } => none(self.judge_renewal(zone, key, *fence)?),
+            Operation::Cancel { ticket } => none(self.ticket_to_cancel(zone, *ticket, session)?),
+            Operation::OpenSession { identifier, .. } => {
+                none(self.judge_session(command, identifier)?)
+            }
+            Operation::Resize { key, .. } => none(self.lock_with_permits(zone, key)?),
+            Operation::Write(write) => none(self.judge_write(origin, zone, write)?),
+            Operation::Pass { key, fence } => none(self.judge_pass(zone, key, *fence)?),
+            Operation::Configure(change) => none(self.judge_change(origin, command, change)?),
+            Operation::Confirm { .. }
+            | Operation::Detach { .. }
+            | Operation::CallerLeft { .. }
+            | Operation::Unheard { .. } => {
+                let what = "only servers send this command, so it can't be explained";
+                return Err(Refusal::Invalid { what });
+            }
+        };
+        let ends = ends
+            .into_iter()
+            .map(|at| self.as_blocker(at, &self.parts_held(at)));
+        Ok(DryRun::Do {
+            ends: ends.collect(),
+        })
     }
 
     fn acquire(
@@ -473,4 +530,9 @@ fn requester_of(from: RequestSource, at: Ref<Ticket>) -> Requester {
             beside: Link::alone(at),
         },
     }
+}
+
+/// No holder would lose a lock.
+fn none<T>(_: T) -> Vec<Ref<Grant>> {
+    vec![]
 }

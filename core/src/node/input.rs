@@ -10,9 +10,11 @@ use crate::ids::{
 use crate::machine::Machine;
 use crate::machine::command::{Acquire, Client, Command, Configure, Force, Kill, Unheard, Write};
 use crate::machine::key::Key;
+use crate::machine::schema::schema;
 use crate::query::{EventQuery, Listing, SessionQuery, TicketQuery};
 pub use crate::replica::fitness::Space;
 use crate::replica::message::Message;
+use crate::token::Act;
 pub use crate::token::Token;
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -193,76 +195,21 @@ impl Request {
     }
 }
 
-/// The operation that a caller requests.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Ask {
+schema! { asks [
+    /// The operation that a caller requests.
+    #[derive(Clone, Debug, Eq, PartialEq)]
+    pub enum Ask
+] {
     /// Take a lock, or wait in its queue.
     Acquire(Acquire),
-    /// Release a grant.
-    Release {
-        /// The grant, with its proof.
-        proof: Proof,
-        /// End all entries of a re-entrant grant, not only one.
-        all: bool,
-    },
-    /// Release a grant, and serve a certain ticket next.
-    Transfer {
-        /// The grant, with its proof.
-        proof: Proof,
-        /// The ticket to be served next.
-        to: TicketId,
-    },
-    /// Extend a grant that has a timeout.
-    Renew {
-        /// The grant, with its proof.
-        proof: Proof,
-        /// The new time to live. None stands for the grant's own.
-        ttl_ms: Option<u64>,
-    },
     /// Change the modes in which a grant holds its locks.
     Convert(Convert),
-    /// Leave the queue.
-    Cancel {
-        /// The ticket of the queue entry.
-        ticket: TicketId,
-    },
-    /// Open a session.
-    OpenSession {
-        /// How long the session lasts after its last keep-alive.
-        ttl_ms: u64,
-        /// The client's own name for itself. It may be empty.
-        identifier: Bytes,
-        /// Whether the client has many threads. Then one thread may release the lock for which
-        /// another one waits, so the server looks for no deadlock. Otherwise it refuses a claim for
-        /// which the session would wait for itself.
-        threads: bool,
-        /// The session also ends when the client has had no connection to any server for this time,
-        /// in milliseconds.
-        grace_ms: Option<u64>,
-    },
     /// Prove a session on a new connection.
     Resume {
         /// The session.
         session: SessionId,
         /// Its secret.
         secret: Token,
-    },
-    /// Keep a session alive.
-    KeepAlive {
-        /// The session.
-        session: SessionId,
-    },
-    /// Close a session.
-    CloseSession {
-        /// The session.
-        session: SessionId,
-    },
-    /// Change how many permits a lock has.
-    Resize {
-        /// The lock.
-        key: Key,
-        /// The new number of permits.
-        capacity: u32,
     },
     /// Take a grant from its holder, at once or after a delay.
     Force(Force),
@@ -274,13 +221,6 @@ pub enum Ask {
         write: Box<Write>,
         /// The grant on whose behalf the client writes, if any.
         proof: Option<Proof>,
-    },
-    /// Let a fence pass the gate of a lock, if no higher one has passed.
-    Pass {
-        /// The lock.
-        key: Key,
-        /// The fence of a grant of this lock. None removes the gate.
-        fence: Option<Fence>,
     },
     /// An operator's request. Only the HTTP API offers these.
     Admin(Admin),
@@ -311,7 +251,7 @@ pub enum Ask {
         /// The request.
         ask: Box<Ask>,
     },
-}
+}}
 
 /// A request to wait for an event.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -451,13 +391,27 @@ impl Ask {
         }
     }
 
+    /// The proof of a request that is about one grant, and what its client signs.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the table names all that have one"
+    )]
+    pub(super) const fn proof(&self) -> Option<(&Proof, Act<'static>)> {
+        schema!(signs [match self] { _ => None })
+    }
+
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the table names all that have one"
+    )]
+    const fn proof_mut(&mut self) -> Option<(&mut Proof, Act<'static>)> {
+        schema!(signs [match self] { _ => None })
+    }
+
     /// If the request is done in the name of a grant, the session that it belongs to. A write
     /// without a proof is done in the name of none.
     pub fn proved_in(&self) -> Option<Option<SessionId>> {
-        if let Self::Release { proof, .. }
-        | Self::Transfer { proof, .. }
-        | Self::Renew { proof, .. } = self
-        {
+        if let Some((proof, _)) = self.proof() {
             Some(proof.session)
         } else if let Self::Convert(convert) = self {
             Some(convert.session)

@@ -2,7 +2,7 @@
 //! answers.
 
 use super::Node;
-use super::input::{Admin, Ask, Proof, Query, Request, Watch, said};
+use super::input::{Admin, Ask, Convert, Proof, Query, Request, Watch, said};
 use super::output::{Failure, Guessed, OperatorEvent, Output, Reply};
 use super::pending::{ReplyTo, Waiting};
 use super::rights::Rate;
@@ -11,8 +11,9 @@ use crate::ids::{Tag, TraceId, ZoneId};
 use crate::limits::REQUEST_PATIENCE;
 use crate::machine::codec;
 use crate::machine::command;
-use crate::machine::command::{Client, Command, Configure, Operation, Validity};
+use crate::machine::command::{Client, Command, Operation, Validity};
 use crate::machine::level::Level;
+use crate::machine::schema::schema;
 use crate::replica::Effect;
 use crate::time::{ClusterTime, HostTime};
 use crate::token::Act;
@@ -20,9 +21,8 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
-/// Why a change of rights is refused at the first level: a server of the first release could not
-/// store it.
-const TOO_OLD: &str = "some servers run a version without users: upgrade them first";
+/// Why a command is refused before its level.
+const TOO_OLD: &str = "some servers run a version without this feature: upgrade them first";
 const NOT_EXPLAINED: &str = "only a request that changes something can be explained";
 
 impl Node {
@@ -155,58 +155,29 @@ impl Node {
     /// log gets no invalid commands, and applying an entry only compares values (rule 24).
     pub(super) fn plan(&self, (who, zone): (&Identity, ZoneId), ask: Ask) -> Result<Plan, Stop> {
         self.check_ready(&ask)?;
-        let operation = match ask {
+        if let Some((proof, act)) = ask.proof() {
+            self.check_proof(zone, proof, act)?;
+        }
+        let operation = schema!(to_operation [match ask] {
             Ask::Acquire(acquire) => Operation::Acquire(acquire),
-            Ask::Release { proof, all } => {
-                let Proof { key, fence, .. } = self.checked(zone, proof, Act::Release { all })?;
-                Operation::Release { key, fence, all }
-            }
-            Ask::Transfer { proof, to } => {
-                let Proof { key, fence, .. } = self.checked(zone, proof, Act::Transfer(to))?;
-                Operation::Transfer { key, fence, to }
-            }
-            Ask::Renew { proof, ttl_ms } => {
-                let Proof { key, fence, .. } = self.checked(zone, proof, Act::Renew(ttl_ms))?;
-                Operation::Renew { key, fence, ttl_ms }
-            }
             Ask::Convert(convert) => {
                 let said = convert.bound.is_some().then(|| convert.said());
                 let act = Act::Convert(said.as_deref().unwrap_or_default());
-                let Proof { fence, .. } = self.checked(zone, convert.proof(), act)?;
-                Operation::Convert(command::Convert {
-                    fence,
-                    parts: convert.parts,
-                    wait_ms: convert.wait_ms,
-                })
+                self.check_proof(zone, &convert.proof(), act)?;
+                let Convert { fence, parts, wait_ms, .. } = convert;
+                Operation::Convert(command::Convert { fence, parts, wait_ms })
             }
-            Ask::Cancel { ticket } => Operation::Cancel { ticket },
-            Ask::OpenSession {
-                ttl_ms,
-                identifier,
-                threads,
-                grace_ms,
-            } => Operation::OpenSession {
-                ttl_ms,
-                identifier,
-                threads,
-                grace_ms,
-            },
-            Ask::KeepAlive { session } => Operation::KeepAlive { session },
-            Ask::CloseSession { session } => Operation::CloseSession { session },
-            Ask::Resize { key, capacity } => Operation::Resize { key, capacity },
             Ask::Force(force) => Operation::Force(force),
             Ask::Kill(kill) => Operation::Kill(kill),
             Ask::Write { write, proof } => {
-                let is_bound = proof.as_ref().is_some_and(|proof| proof.bound.is_some());
-                let said = is_bound.then(|| said(&write));
-                let act = Act::Write(said.as_deref().unwrap_or_default());
-                let checked = |proof| self.checked(zone, proof, act);
-                let proof = proof.map(checked).transpose()?;
+                if let Some(proof) = &proof {
+                    let said = proof.bound.is_some().then(|| said(&write));
+                    self.check_proof(zone, proof, Act::Write(said.as_deref().unwrap_or_default()))?;
+                }
                 let fence = proof.map(|proof| proof.fence);
                 Operation::Write(command::Write { fence, ..*write })
             }
-            Ask::Pass { key, fence } => Operation::Pass { key, fence },
-            Ask::Admin(Admin::Configure(configure)) => self.change(configure)?,
+            Ask::Admin(Admin::Configure(configure)) => Operation::Configure(configure),
             Ask::Admin(Admin::Unheard(unheard)) => Operation::Unheard(unheard),
             Ask::Resume { session, secret } => {
                 let is_right = self.proofs.is_session(zone, session, &secret);
@@ -222,16 +193,11 @@ impl Node {
             }
             Ask::Me => return Ok(Plan::Say(self.whoami(who))),
             Ask::Elsewhere { ask, .. } => return self.plan_elsewhere(who, ask.inner()),
-        };
-        Ok(Plan::Propose(operation))
-    }
-
-    /// A change of the configuration, if all servers can store it.
-    fn change(&self, configure: Configure) -> Result<Operation, Failure> {
-        if configure.change.is_of_rights() && self.machine.level() < Level::IN_TIME {
-            return Err(Failure::Invalid(TOO_OLD));
+        });
+        if self.machine.level() < operation.since() {
+            return Err(Failure::Invalid(TOO_OLD).into());
         }
-        Ok(Operation::Configure(configure))
+        Ok(Plan::Propose(operation))
     }
 
     /// The answer to a request for a zone that does not exist. A request that needs no rule gets
@@ -269,11 +235,11 @@ impl Node {
         Ok(())
     }
 
-    fn checked(&self, zone: ZoneId, proof: Proof, act: Act<'_>) -> Result<Proof, Stop> {
-        if self.proofs.is_right(zone, &proof, act) {
-            Ok(proof)
+    fn check_proof(&self, zone: ZoneId, proof: &Proof, act: Act<'_>) -> Result<(), Stop> {
+        if self.proofs.is_right(zone, proof, act) {
+            Ok(())
         } else {
-            let Proof { key, fence, .. } = proof;
+            let (key, fence) = (proof.key.clone(), proof.fence);
             Err(Stop::Wrong(Guessed::Grant { key, fence }))
         }
     }

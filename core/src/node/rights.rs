@@ -19,6 +19,7 @@ use crate::ids::ZoneId;
 use crate::machine::Found;
 use crate::machine::answer::{Answer, Refusal};
 use crate::machine::key::Key;
+use crate::machine::schema::schema;
 use crate::query::{DryRun, LockView, Scope};
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -81,21 +82,12 @@ fn with<'a>(
 }
 
 fn need(ask: &Ask) -> RequiredRight<'_> {
-    match ask {
+    schema!(needs [match ask] {
         Ask::Acquire(acquire) => locks(Verb::Lock, acquire.parts.iter().map(|part| &part.key)),
-        Ask::Transfer { proof, to } => {
-            let found = [Found::Grant(proof.fence), Found::Ticket(*to)];
-            with(Verb::Lock, [&proof.key], found)
-        }
-        Ask::Renew { proof, .. } => with(Verb::Lock, [&proof.key], [Found::Grant(proof.fence)]),
         Ask::Convert(convert) => {
             let keys = convert.parts.iter().map(|part| &part.key);
             with(Verb::Lock, keys, [Found::Grant(convert.fence)])
         }
-        Ask::Cancel { ticket } => with(Verb::Lock, [], [Found::Ticket(*ticket)]),
-        Ask::OpenSession { .. } => locks(Verb::Lock, []),
-        Ask::KeepAlive { session } => with(Verb::Lock, [], [Found::HeldBy(*session)]),
-        Ask::Resize { key, .. } | Ask::Pass { key, .. } => locks(Verb::Lock, [key]),
         Ask::Write { write, .. } => locks(Verb::Lock, [&write.key]),
         Ask::Force(force) => with(Verb::Force, [&force.key], [Found::Grant(force.fence)]),
         Ask::Kill(kill) => with(Verb::Force, [], [Found::Session(kill.session)]),
@@ -109,12 +101,9 @@ fn need(ask: &Ask) -> RequiredRight<'_> {
             Watched::Position { ticket, .. } => with(Verb::Read, [], [Found::Ticket(*ticket)]),
         },
         Ask::Explain { ask, .. } | Ask::Elsewhere { ask, .. } => need(ask),
-        // Proved by the token of the grant, or by the secret of the session.
-        Ask::Release { .. } | Ask::Resume { .. } | Ask::CloseSession { .. } => {
-            RequiredRight::Identity
-        }
-        Ask::Servers | Ask::Me => RequiredRight::Identity,
-    }
+        // A session is proved by its secret.
+        Ask::Resume { .. } | Ask::Servers | Ask::Me => RequiredRight::Identity,
+    })
 }
 
 fn need_of_question(query: &Query) -> RequiredRight<'_> {

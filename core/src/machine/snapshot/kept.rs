@@ -13,6 +13,7 @@ use crate::limits::{
 use crate::machine::UserFull;
 use crate::machine::answer::{Answer, Blocker, Refusal, Table};
 use crate::machine::digest::{Digest, unfit};
+use crate::machine::schema::schema;
 use crate::machine::tags::Tags;
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -28,8 +29,8 @@ pub(in crate::machine) trait Kept: Sized {
 
 macro_rules! kept {
     (
+        $({ $($number:literal $variant:ident $shape:tt = $($field:ident)*;)* })+
         $enum:ident: $expected:literal;
-        { $($number:literal $variant:ident $shape:tt = $($field:ident)*;)* }
         put($to:ident) { $($put_others:tt)* }
         take($from:ident) { $($take_others:tt)* }
         hash($digest:ident) { $($hash_others:tt)* }
@@ -37,20 +38,20 @@ macro_rules! kept {
         impl Kept for $enum {
             fn put(&self, $to: &mut Writer<'_>) {
                 match self {
-                    $($enum::$variant $shape => {
+                    $($($enum::$variant $shape => {
                         $to.u8($number);
                         $($field.put($to);)*
-                    })*
+                    })*)+
                     $($put_others)*
                 }
             }
 
             fn take($from: &mut Reader<'_>) -> Read<Self> {
                 Ok(match $from.u8()? {
-                    $($number => {
+                    $($($number => {
                         $(let $field = Kept::take($from)?;)*
                         $enum::$variant $shape
-                    })*
+                    })*)+
                     $($take_others)*
                     other => return $from.bad(1, $expected, other.into()),
                 })
@@ -58,10 +59,10 @@ macro_rules! kept {
 
             fn hash(&self, $digest: &mut Digest<'_>) {
                 match self {
-                    $($enum::$variant $shape => {
+                    $($($enum::$variant $shape => {
                         $digest.kind($number);
                         $($field.hash($digest);)*
-                    })*
+                    })*)+
                     $($hash_others)*
                 }
             }
@@ -69,21 +70,13 @@ macro_rules! kept {
     };
 }
 
-kept! {
-    Answer: "an answer that is kept: 6, 7, 9, 10, 12 to 14, 16 to 20";
+schema! { kept [kept!] {
     {
-        6 Cancelled { ticket } = ticket;
-        7 SessionOpened { session, ttl_ms } = session ttl_ms;
-        9 SessionClosed { session } = session;
         10 Refused(refusal) = refusal;
-        12 Resized { capacity } = capacity;
         13 Forced { fence, holder, remaining_ms, hard: true } = fence holder remaining_ms;
         17 Forced { fence, holder, remaining_ms, hard: false } = fence holder remaining_ms;
-        14 Converted { fence } = fence;
-        18 Transferred { fence, to: ticket } = fence ticket;
-        19 Written { version } = version;
-        20 Passed { gate } = gate;
     }
+    Answer: "an answer that is kept";
     put(to) {
         Self::Killed {
             session,
@@ -169,12 +162,11 @@ kept! {
             to.mark(*mark);
         }
     }
-}
+}}
 
 const BESIDE: &str = "the configuration itself tells the answers to its changes";
 
 kept! {
-    Refusal: "a refusal: 1 to 12, 16 to 22, 28, 29, 31 to 37, 40";
     {
         1 Held { by } = by;
         2 WaitTimeout { by } = by;
@@ -206,6 +198,7 @@ kept! {
         37 ZoneClosed {} = ;
         40 UserFull(full) = full;
     }
+    Refusal: "a refusal: 1 to 12, 16 to 22, 28, 29, 31 to 37, 40";
     put(to) {
         Self::ConfigMoved { .. } | Self::ConfigUnfit { .. } => panic!("{BESIDE}"),
         Self::Over => panic!("a retry whose grant has ended is answered anew each time"),

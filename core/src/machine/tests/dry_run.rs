@@ -61,19 +61,7 @@ fn is_done(answer: &Answer, ends: &[Blocker], lost: &BTreeSet<Fence>, served: us
         Answer::Forced {
             fence, hard: false, ..
         } => ends == BTreeSet::from([*fence]),
-        Answer::Forced { .. }
-        | Answer::Killed { .. }
-        | Answer::Released { .. }
-        | Answer::Transferred { .. }
-        | Answer::SessionClosed { .. }
-        | Answer::Renewed { .. }
-        | Answer::Cancelled { .. }
-        | Answer::SessionOpened { .. }
-        | Answer::KeptAlive { .. }
-        | Answer::Resized { .. }
-        | Answer::Written { .. }
-        | Answer::Passed { .. }
-        | Answer::Configured { .. } => {
+        _ => {
             let are_all = ends.len() < BLOCKERS_SHOWN_MAX; // a dry run names only some of many
             ends.is_subset(lost) && (!are_all || lost.len() <= ends.len() + served)
         }

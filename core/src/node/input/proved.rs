@@ -230,12 +230,8 @@ impl Ask {
     /// is bound to another key.
     pub fn signed(&self, by: &PrivateKey) -> Option<Self> {
         let mut ask = self.clone();
-        if let Self::Release { proof, all } = &mut ask {
-            *proof = proof.signed(by, Act::Release { all: *all })?;
-        } else if let Self::Transfer { proof, to } = &mut ask {
-            *proof = proof.signed(by, Act::Transfer(*to))?;
-        } else if let Self::Renew { proof, ttl_ms } = &mut ask {
-            *proof = proof.signed(by, Act::Renew(*ttl_ms))?;
+        if let Some((proof, act)) = ask.proof_mut() {
+            *proof = proof.signed(by, act)?;
         } else if let Self::Convert(convert) = &mut ask {
             let signed = convert.proof().signed(by, Act::Convert(&convert.said()));
             convert.bound = signed?.bound;

@@ -4,6 +4,7 @@ use super::{Node, RequiredRight, need};
 use crate::config::{Enforcement, UserQuota, Verb, command};
 use crate::ids::ZoneId;
 use crate::machine::command::Client;
+use crate::machine::schema::schema;
 use crate::node::input::Ask;
 use crate::node::output::Failure;
 use alloc::boxed::Box;
@@ -31,31 +32,12 @@ impl Ask {
     /// Whether it counts for the rates of its user and its zone. Requests that keep a lock or
     /// give it back do not.
     pub(in crate::node) const fn is_counted(&self) -> bool {
-        match self {
-            Self::Acquire(_)
-            | Self::Convert(_)
-            | Self::OpenSession { .. }
-            | Self::Resize { .. }
-            | Self::Write { .. }
-            | Self::Pass { .. } => true,
-            Self::Admin(_)
-            | Self::Release { .. }
-            | Self::Transfer { .. }
-            | Self::Renew { .. }
-            | Self::Cancel { .. }
-            | Self::Resume { .. }
-            | Self::KeepAlive { .. }
-            | Self::CloseSession { .. }
-            | Self::Force(_)
-            | Self::Kill(_)
-            | Self::Read(_)
-            | Self::Explain { .. }
-            | Self::Watch(_)
-            | Self::Stale(_)
-            | Self::Servers
-            | Self::Me
+        schema!(counted [match self] {
+            Self::Acquire(_) | Self::Convert(_) | Self::Write { .. } => true,
+            Self::Admin(_) | Self::Resume { .. } | Self::Force(_) | Self::Kill(_) | Self::Read(_)
+            | Self::Explain { .. } | Self::Watch(_) | Self::Stale(_) | Self::Servers | Self::Me
             | Self::Elsewhere { .. } => false,
-        }
+        })
     }
 }
 

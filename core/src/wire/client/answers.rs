@@ -12,6 +12,7 @@ use crate::config::Config;
 use crate::config::Shared;
 use crate::ids::{Fence, NodeId, RequestId, SessionId, Slot, Version};
 use crate::machine::answer::{Answer, Grant, Refusal};
+use crate::machine::schema::schema;
 use crate::node::output::Reply;
 use crate::query::{DryRun, SessionContents};
 use crate::time::ClusterTime;
@@ -36,23 +37,14 @@ fields! {
     }
 }
 
-messages! {
-    Answer: put_answer(out), answer(registers, end);
+schema! { native_answers [messages!] {
     {
         UNLOCK Released { fence, already, entered }
             = fence:FENCE already:[ALREADY] entered:[ENTERED];
-        TRANSFER Transferred { fence, to } = fence:FENCE to:TICKET;
         RENEW Renewed { fence, ttl_ms, revoked_ms }
             = fence:FENCE ttl_ms:TTL_MS revoked_ms:REVOKED_MS;
-        CONVERT Converted { fence } = fence:FENCE;
-        CANCEL Cancelled { ticket } = ticket:TICKET;
-        OPEN_SESSION SessionOpened { session, ttl_ms } = session:SESSION_ID ttl_ms:TTL_MS;
         KEEP_ALIVE KeptAlive { session, ttl_ms, taken }
             = session:SESSION_ID ttl_ms:TTL_MS taken:[TAKEN];
-        CLOSE_SESSION SessionClosed { session } = session:SESSION_ID;
-        RESIZE Resized { capacity } = capacity:CAPACITY;
-        WRITE Written { version } = version:{CARD_VERSION or Version::default()};
-        PASS Passed { gate } = gate:{GATE or Fence::default()};
         FORCE_UNLOCK Forced { fence, holder, remaining_ms, hard: true }
             = fence:FENCE HARD holder:HOLDER remaining_ms:REMAINING_MS;
         REVOKE Forced { fence, holder, remaining_ms, hard: false }
@@ -60,6 +52,7 @@ messages! {
         KILL_SESSION Killed { session, identifier, remaining_ms }
             = session:OTHER_SESSION HARD identifier:[IDENTIFIER] remaining_ms:REMAINING_MS;
     }
+    Answer: put_answer(out), answer(registers, end);
     put {
         Answer::Granted(grant) => {
             grant.put_fields(out);
@@ -95,7 +88,7 @@ messages! {
         }
         number => return Err(bad_value(number, "a client's command is no answer")),
     }
-}
+}}
 
 /// Reads an answer that the log decided.
 pub(super) fn decided(registers: &Registers, end: u16) -> Result<ServerMessage, RegisterError> {

@@ -10,6 +10,7 @@
 //! | `field:REGISTER` | is always written |
 //! | `field:[REGISTER]` | is left out if the field has its default value |
 //! | `field:{REGISTER or VALUE}` | is always written; if a message lacks it, the field has this value |
+//! | `field:{REGISTER unless FLAG}` | is needed unless the flag is 1, so that a forgotten register is an error |
 //! | `field:(REGISTER)` | was set before, by `requests::write` |
 //! | `REGISTER` | is 1, by which the client confirms what it asks for |
 
@@ -70,6 +71,10 @@ macro_rules! put_field {
     ($out:ident, $field:ident : { $register:ident or $value:expr }) => {
         put_field!($out, $field: $register);
     };
+    ($out:ident, $field:ident : { $register:ident unless $flag:ident }) => {
+        put_field!($out, $field: $register);
+        $crate::wire::client::put_flag($out, n::$flag, $field.is_none());
+    };
     ($out:ident, $field:ident : $register:ident) => {
         $crate::wire::client::fields::Field::put($field, $out, n::$register);
     };
@@ -89,6 +94,10 @@ macro_rules! get_field {
         let $field = $crate::wire::client::fields::Field::find($from, n::$register)?;
         let $field = $field.unwrap_or($value);
     };
+    ($from:ident, $field:ident : { $register:ident unless $flag:ident }) => {
+        let get = || $crate::wire::client::fields::Field::get($from, n::$register);
+        let $field = (!$from.flag(n::$flag)?).then(get).transpose()?;
+    };
     ($from:ident, $field:ident : $register:ident) => {
         let $field = $crate::wire::client::fields::Field::get($from, n::$register)?;
     };
@@ -101,18 +110,18 @@ macro_rules! get_field {
 /// by the arms after `put`, and read by those after `get`.
 macro_rules! messages {
     (
+        $({ $($number:ident $variant:ident $shape:tt = $($field:ident $(: $register:tt)?)*;)* })+
         $enum:ident: $put:ident($out:ident), $get:ident($from:ident, $end:ident);
-        { $($number:ident $variant:ident $shape:tt = $($field:ident $(: $register:tt)?)*;)* }
         put { $($put_others:tt)* }
         get { $($get_others:tt)* }
     ) => {
         /// Writes the registers of a message, and returns the command that ends it.
         fn $put<B: bytes::BufMut>($out: &mut B, message: &$enum) -> u16 {
             match message {
-                $($enum::$variant $shape => {
+                $($($enum::$variant $shape => {
                     $(put_field!($out, $field $(: $register)?);)*
                     n::$number
-                })*
+                })*)+
                 $($put_others)*
             }
         }
@@ -120,10 +129,10 @@ macro_rules! messages {
         /// Reads the message that the command `end` ends.
         fn $get($from: &Registers, $end: u16) -> Result<$enum, RegisterError> {
             Ok(match $end {
-                $(n::$number => {
+                $($(n::$number => {
                     $(get_field!($from, $field $(: $register)?);)*
                     $enum::$variant $shape
-                })*
+                })*)+
                 $($get_others)*
             })
         }

@@ -11,6 +11,7 @@ use crate::config::{Principal, Shared};
 use crate::ids::{RequestId, RequestSeq, SessionId, TraceId, ZoneId};
 use crate::limits::{PAGE_MAX, TTL_MS_DEFAULT};
 use crate::machine::command::{Client, Force, Kill};
+use crate::machine::schema::schema;
 use crate::node::input::{Ask, Convert, Query, Request, Verify};
 use crate::query::Listing;
 use crate::token::PublicKey;
@@ -19,23 +20,12 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use bytes::BufMut;
 
-messages! {
-    Ask: put_ask(out), ask(registers, execute);
+schema! { native_asks [messages!] {
     {
-        UNLOCK Release { proof, all } = proof:UNLOCK_TOKEN all:[ALL_ENTRIES];
-        TRANSFER Transfer { proof, to } = proof:UNLOCK_TOKEN to:TICKET;
-        RENEW Renew { proof, ttl_ms } = proof:UNLOCK_TOKEN ttl_ms:TTL_MS;
         CONVERT Convert(Convert { parts, fence, session, token, bound, wait_ms })
             = parts:ADD_KEY fence:FENCE session:(SESSION_ID) token:UNLOCK_TOKEN
               bound:UNLOCK_PUBLIC_KEY wait_ms:[LOCK_WAIT_TIMEOUT_MS];
-        CANCEL Cancel { ticket } = ticket:TICKET;
-        OPEN_SESSION OpenSession { ttl_ms, identifier, threads, grace_ms }
-            = ttl_ms:{TTL_MS or TTL_MS_DEFAULT} identifier:[IDENTIFIER] threads:[THREADS]
-              grace_ms:GRACE_MS;
         RESUME_SESSION Resume { session, secret } = session:(SESSION_ID) secret:SESSION_SECRET;
-        KEEP_ALIVE KeepAlive { session } = session:(SESSION_ID);
-        CLOSE_SESSION CloseSession { session } = session:(SESSION_ID);
-        RESIZE Resize { key, capacity } = key:LOCK_NAME capacity:CAPACITY;
         FORCE_UNLOCK Force(Force { key, fence, after_ms: None, cause })
             = key:LOCK_NAME fence:FENCE HARD cause:REASON;
         REVOKE Force(Force { key, fence, after_ms: Some(after_ms), cause })
@@ -45,15 +35,10 @@ messages! {
         // `Caller::authenticate` writes the API key with it.
         AUTHENTICATE Me {} = ;
     }
+    Ask: put_ask(out), ask(registers, execute);
     put {
         Ask::Acquire(acquire) => put_acquire(out, acquire),
         Ask::Write { write, proof } => put_write(out, write, proof.as_ref()),
-        Ask::Pass { key, fence } => {
-            key.put(out, n::LOCK_NAME);
-            fence.put(out, n::FENCE);
-            put_flag(out, n::NO_GATE, fence.is_none());
-            n::PASS
-        }
         Ask::Read(query) => put_query(out, query),
         Ask::Stale(query) => {
             put_flag(out, n::STALE, true);
@@ -74,13 +59,6 @@ messages! {
     get {
         n::SET_LOCK | n::SET_LOCK_WAIT => Ask::Acquire(acquire(registers, execute)?),
         n::WRITE => write(registers)?,
-        // To remove the gate needs `NO_GATE`, so that a missing fence does not do it by mistake.
-        n::PASS => Ask::Pass {
-            key: Field::get(registers, n::LOCK_NAME)?,
-            fence: (!registers.flag(n::NO_GATE)?)
-                .then(|| Field::get(registers, n::FENCE))
-                .transpose()?,
-        },
         n::EXPLAIN => Ask::Explain {
             ask: Box::new(plain(registers, explained(registers)?)?),
             is_stale: registers.flag(n::STALE)?,
@@ -93,10 +71,9 @@ messages! {
         n::BELONGINGS => Ask::Read(query(registers, execute)?),
         _ => query(registers, execute)?.ask(registers.flag(n::STALE)?),
     }
-}
+}}
 
 messages! {
-    Query: put_query(out), query(registers, execute);
     {
         QUERY Inspect { key } = key:LOCK_NAME;
         VERIFY Verify(Verify { key, fence, token, bound, session })
@@ -108,6 +85,7 @@ messages! {
         PLACE Position { ticket } = ticket:TICKET;
         BELONGINGS SessionContents { session, after } = session:(SESSION_ID) after:[FENCE];
     }
+    Query: put_query(out), query(registers, execute);
     put {
         Query::Events(recall) => put_recall(out, recall),
         // Only HTTP asks the first three, and `EXPLAIN` is encoded as a request.

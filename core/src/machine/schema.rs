@@ -1,0 +1,202 @@
+//! The table of commands and their answers. A row spells each field once, and these follow from it:
+//!
+//! | from a command | from an answer |
+//! |---|---|
+//! | its variants of `Ask` and `Operation`, and the way from one to the other | its variant of `Answer` |
+//! | its bytes in the log, and the hash by which a retry is recognized | its bytes in snapshots and digests |
+//! | its registers in the native protocol, in both directions | the same |
+//! | its limits, right, rate, signature and level | |
+//!
+//! `operate.rs` says what a command does. A command whose values are a struct, such as `Acquire`, and
+//! an answer that changes later, such as `Granted`, have rows in the table of each format instead.
+//!
+//! | column | |
+//! |---|---|
+//! | `= REGISTER` | the field in the native protocol, as `wire/client/fields.rs` describes it |
+//! | `native` | the command that ends the message |
+//! | `log`, `kept` | the number in the log, and in snapshots. Empty if it depends on the values: see `codec.rs` |
+//! | `since` | the `Level` from which all servers know the command. It is refused before that |
+//! | `check` | whether the values are within their limits |
+//! | `needs` | the right that a user needs, in the terms of `node/rights.rs` |
+//! | `counted` | whether it counts for a user's rate. What keeps or releases a lock does not |
+//! | `signs` | what a client signs if its token is bound to a key |
+
+mod parts;
+
+pub(crate) use parts::{parts, pick};
+
+/// Adds one part of each row to an enum, a `match` or a table: `schema!(part [head] { rest })` becomes
+/// `head { rows rest }`. `schema/parts.rs` lists the parts.
+macro_rules! schema {
+    ($($usage:tt)*) => {
+        $crate::machine::schema::parts! {
+            { $($usage)* }
+
+            // A request has a proof of the grant. Its server checks that, and logs key and fence.
+            commands_with proof {
+                /// Release a grant.
+                Release {
+                    /// Whether to end all entries of a re-entrant grant, instead of one.
+                    all: bool = [ALL_ENTRIES],
+                }
+                native: UNLOCK, log: [], since: FIRST, check: Ok(()),
+                needs: RequiredRight::Identity, counted: false,
+                signs: Act::Release { all: *all };
+
+                /// Release a grant, and give its locks to the claim of a ticket before all others. If
+                /// that claim cannot get all of its locks, nothing changes.
+                Transfer {
+                    /// The ticket of the claim, which waits for a lock of the grant.
+                    to: TicketId = TICKET,
+                }
+                native: TRANSFER, log: [20], since: FIRST, check: Ok(()),
+                needs: with(Verb::Lock, [&proof.key], [Found::Grant(proof.fence), Found::Ticket(*to)]),
+                counted: false,
+                signs: Act::Transfer(*to);
+
+                /// Extend a lease by its ttl, counted from the entry of this command.
+                Renew {
+                    /// The new ttl. `None` keeps the present one.
+                    ttl_ms: Option<u64> = TTL_MS,
+                }
+                native: RENEW, log: [RENEW], since: FIRST, check: ttl_ms.map_or(Ok(()), check_ttl),
+                needs: with(Verb::Lock, [&proof.key], [Found::Grant(proof.fence)]), counted: false,
+                signs: Act::Renew(*ttl_ms);
+            }
+
+            commands {
+                /// End the wait of a claim.
+                Cancel {
+                    /// The ticket of the claim.
+                    ticket: TicketId = TICKET,
+                }
+                native: CANCEL, log: [4], since: FIRST, check: Ok(()),
+                needs: with(Verb::Lock, [], [Found::Ticket(*ticket)]), counted: false;
+
+                /// Open a session.
+                OpenSession {
+                    /// How long the session outlives its last keep-alive, in milliseconds of agreed
+                    /// time.
+                    ttl_ms: u64 = { TTL_MS or TTL_MS_DEFAULT },
+                    /// The session's identifier: empty, or unique among the live sessions of the zone.
+                    identifier: Bytes = [IDENTIFIER],
+                    /// Whether the client has several threads. While one waits, another may release
+                    /// what it waits for, so deadlocks are not searched. With a single thread, a claim
+                    /// that would make the session wait for itself is refused.
+                    threads: bool = [THREADS],
+                    /// How long the session outlives its client's last connection to any server, in
+                    /// milliseconds of agreed time. `None` if it does not depend on connections.
+                    grace_ms: Option<u64> = GRACE_MS,
+                }
+                native: OPEN_SESSION, log: [], since: FIRST,
+                check: check_session(*ttl_ms, identifier, *grace_ms),
+                needs: locks(Verb::Lock, []), counted: true;
+
+                /// Extend a session and all its grants by the session's ttl. It is never answered from
+                /// memory (rule 15).
+                KeepAlive {
+                    /// The session.
+                    session: SessionId = (SESSION_ID),
+                }
+                native: KEEP_ALIVE, log: [KEEP_ALIVE], since: FIRST, check: Ok(()),
+                needs: with(Verb::Lock, [], [Found::HeldBy(*session)]), counted: false;
+
+                /// Close a session and release its grants. The client has proved the session's secret.
+                CloseSession {
+                    /// The session.
+                    session: SessionId = (SESSION_ID),
+                }
+                native: CLOSE_SESSION, log: [8], since: FIRST, check: Ok(()),
+                needs: RequiredRight::Identity, counted: false;
+
+                /// Change the number of permits of a lock. No holder loses permits. After a reduction
+                /// nothing is granted until it fits.
+                Resize {
+                    /// The key of the lock.
+                    key: Key = LOCK_NAME,
+                    /// The new number of permits.
+                    capacity: u32 = CAPACITY,
+                }
+                native: RESIZE, log: [11], since: FIRST, check: check_capacity(*capacity),
+                needs: locks(Verb::Lock, [key]), counted: true;
+
+                /// Let a fence pass the gate of a lock, unless a higher one has passed. It is for a
+                /// store that cannot remember the highest fence that it has seen.
+                Pass {
+                    /// The key of the lock, held or free.
+                    key: Key = LOCK_NAME,
+                    /// The fence of a grant of the lock. `None` removes the gate.
+                    fence: Option<Fence> = { FENCE unless NO_GATE },
+                }
+                native: PASS, log: [25], since: FIRST, check: Ok(()),
+                needs: locks(Verb::Lock, [key]), counted: true;
+            }
+
+            // A retry gets a copy of these.
+            answers {
+                /// The grant ended, and its locks went to the claim of a ticket before all others.
+                Transferred {
+                    /// The fence of the grant that ended.
+                    fence: Fence = FENCE,
+                    /// The ticket that got the locks. If it has no session, they were offered to it
+                    /// (rule 32).
+                    to: TicketId = TICKET,
+                }
+                native: TRANSFER, kept: 18;
+
+                /// The grant was converted to less, or to as much, and keeps its fence.
+                Converted {
+                    /// The fence of the grant.
+                    fence: Fence = FENCE,
+                }
+                native: CONVERT, kept: 14;
+
+                /// The claim does not wait any more.
+                Cancelled {
+                    /// The ticket of the claim.
+                    ticket: TicketId = TICKET,
+                }
+                native: CANCEL, kept: 6;
+
+                /// The session is open.
+                SessionOpened {
+                    /// The number of the session.
+                    session: SessionId = SESSION_ID,
+                    /// How long the session outlives its last keep-alive, in agreed time.
+                    ttl_ms: u64 = TTL_MS,
+                }
+                native: OPEN_SESSION, kept: 7;
+
+                /// The session was closed.
+                SessionClosed {
+                    /// The number of the session.
+                    session: SessionId = SESSION_ID,
+                }
+                native: CLOSE_SESSION, kept: 9;
+
+                /// The lock has a new number of permits.
+                Resized {
+                    /// The new number of permits.
+                    capacity: u32 = CAPACITY,
+                }
+                native: RESIZE, kept: 12;
+
+                /// The data was written on the lock.
+                Written {
+                    /// The version of the data. Zero if there is none any more.
+                    version: Version = { CARD_VERSION or Version::default() },
+                }
+                native: WRITE, kept: 19;
+
+                /// The fence passed the lock's gate.
+                Passed {
+                    /// The lowest fence that may still pass. Zero if there is no gate.
+                    gate: Fence = { GATE or Fence::default() },
+                }
+                native: PASS, kept: 20;
+            }
+        }
+    };
+}
+
+pub(crate) use schema;
