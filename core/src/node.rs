@@ -30,6 +30,7 @@ mod request;
 mod rights;
 mod room;
 pub mod snapshots;
+mod stamps;
 mod watches;
 
 pub use proof::{Proofs, Second, Secrets};
@@ -67,10 +68,6 @@ use readiness::Peers;
 use reads::Reads;
 use snapshots::{Part, Restored, Snapshots};
 use watches::Watches;
-
-/// While a deadline is pending, the log gets a timestamp at least this often (rule 19). This limits
-/// how much agreed time a change of leader can lose.
-const STAMP_INTERVAL: Duration = Duration::from_secs(10);
 
 /// One server: consensus, locks and sessions together.
 #[derive(Debug)]
@@ -472,7 +469,14 @@ impl Node {
         }
         self.flush_reads(effects);
         self.replica.on_flush(self.now, effects);
+        let last = self.pending.last_command_id();
         self.settle(effects, out);
+        // A leader decides entries in a flush. The commands that follow from them, such as the confirm
+        // of an offer, would otherwise wait for the next input.
+        if self.pending.last_command_id() != last {
+            self.replica.on_flush(self.now, effects);
+            self.settle(effects, out);
+        }
         self.sweep(out);
     }
 
@@ -560,38 +564,6 @@ impl Node {
     fn halt(&mut self, reason: Halt, out: &mut Vec<Output>) {
         self.halted = true;
         out.push(Output::Halt { reason });
-    }
-
-    /// The leader writes an entry when a deadline has passed, and from time to time while one is
-    /// pending. It writes none while another entry is on its way, since that carries a timestamp
-    /// too.
-    fn want_stamp(&mut self) {
-        let Some(stamp) = self.replica.stamp(self.now) else {
-            return;
-        };
-        let is_settled = self.replica.accepted() == self.machine.applied();
-        if is_settled && self.stamp_due().is_some_and(|due| due <= stamp) {
-            self.replica.want_entry();
-        }
-    }
-
-    fn stamp_due(&self) -> Option<ClusterTime> {
-        let deadline = self.machine.next_deadline()?;
-        Some(deadline.min(self.machine.stamp().plus(STAMP_INTERVAL)))
-    }
-
-    /// When the leader must check for expired deadlines. Agreed time never runs faster than the
-    /// host's clock, so this is not too late. It may be too early if agreed time stood still; then
-    /// the leader checks again.
-    fn expiry_wake_at(&self) -> HostTime {
-        let is_settled = self.replica.accepted() == self.machine.applied();
-        match (self.stamp_due(), self.replica.stamp_read()) {
-            (Some(due), Some((stamp, at))) if is_settled => {
-                let wait = due.since(stamp).max(Duration::from_millis(1));
-                at.plus(wait).max(self.now.plus(Duration::from_millis(1)))
-            }
-            (Some(_) | None, Some(_) | None) => HostTime::MAX,
-        }
     }
 }
 

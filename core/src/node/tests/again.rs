@@ -68,3 +68,22 @@ fn what_a_leader_takes_before_its_late_tick_is_decided_all_the_same() {
     assert!(matches!(world.reply(read), Some(Reply::Lock { .. })));
     assert_eq!(world.nodes[&1].view().ballot, ballot, "it led all the time");
 }
+
+#[test]
+fn a_waiter_at_the_leader_gets_its_lock_without_a_timer() {
+    let mut world = World::new(1);
+    world.run(MS * 50);
+    let held = world.ask(1, Client::None, acquire("a", 0));
+    let waits = world.ask(1, Client::None, acquire("a", 60_000));
+    let Some(Reply::Decided {
+        answer: Answer::Granted(grant),
+        token: Some(token),
+        ..
+    }) = world.reply(held)
+    else {
+        panic!("{:?}", world.reply(held));
+    };
+    let proof = input::Proof::of(grant, *token);
+    world.ask(1, Client::None, Ask::release(proof));
+    assert!(matches!(world.answer(waits), Answer::Granted(_)));
+}
