@@ -528,7 +528,9 @@ impl Machine {
                 continue;
             }
             let answer = match header.decode() {
-                Ok(command) if command.validity.until < clock => Answer::Refused(Refusal::Outdated),
+                Ok(command) if self.is_renewal_outdated(&command, clock) => {
+                    Answer::Refused(Refusal::Outdated)
+                }
                 Ok(command) => self.renew(&command, clock),
                 Err(error) => Answer::Refused(Refusal::Invalid { what: error.what() }),
             };

@@ -18,9 +18,7 @@ impl Machine {
         configure: &Configure,
     ) -> Answer {
         match self.judge_change(origin, command, configure) {
-            Ok((_, Some(_))) if command.validity.until < self.stamp => {
-                Answer::Refused(Refusal::Outdated)
-            }
+            Ok((_, Some(_))) if self.is_outdated(command) => Answer::Refused(Refusal::Outdated),
             Ok((mark, next)) => {
                 if let Some(next) = next {
                     self.go_by(next, self.stamp);

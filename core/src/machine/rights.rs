@@ -27,6 +27,20 @@ impl Machine {
             || checked.is_some_and(|by| self.has_new_rights(by) || self.kills_too_much(command))
     }
 
+    /// The same for a renewal or keep-alive in an entry with the time `clock`. Only one that names a ttl
+    /// is checked again. The others add a ttl that was allowed, and must not be late (rule 22).
+    pub(super) fn is_renewal_outdated(&self, command: &Command, clock: ClusterTime) -> bool {
+        let names_ttl = matches!(
+            command.operation,
+            Operation::Renew {
+                ttl_ms: Some(_),
+                ..
+            }
+        );
+        let checked = command.validity.checked.filter(|_| names_ttl);
+        command.validity.until < clock || checked.is_some_and(|by| self.has_new_rights(by))
+    }
+
     /// Whether users or their rights may have changed since the change `last`.
     pub(crate) fn has_new_rights(&self, last: ChangeId) -> bool {
         let changes = self.shared.history().rev();
@@ -80,14 +94,17 @@ impl Machine {
         let all = self.tickets.iter();
         let forbidden = all.filter(|(_, ticket)| is_forbidden(ticket));
         let forbidden: Vec<Ref<Ticket>> = forbidden.map(|(at, _)| at).collect();
+        // The end of each ticket wakes its locks later.
+        let woken = self.woken.len();
         for at in forbidden {
-            let ticket = self.tickets.at_mut(at);
-            ticket.deadline = ticket.deadline.min(now);
-            if let Some(callers) = &mut ticket.callers {
-                callers.until = callers.until.min(now);
-                callers.servers.clear(); // or they would count as servers that did not answer
-            }
-            self.tickets.set_timer(at);
+            self.rejoin_queue(at, |ticket| {
+                ticket.deadline = ticket.deadline.min(now);
+                if let Some(callers) = &mut ticket.callers {
+                    callers.until = callers.until.min(now);
+                    callers.servers.clear(); // or they would count as servers that did not answer
+                }
+            });
         }
+        self.woken.truncate(woken);
     }
 }

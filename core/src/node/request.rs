@@ -339,10 +339,8 @@ impl Node {
         out: &mut Vec<Output>,
     ) {
         let (caller, born) = (&waiting.caller, waiting.born);
-        let checked = caller
-            .to_check
-            .as_ref()
-            .map(|request| self.authorize(request, out));
+        let request = caller.to_check.as_ref();
+        let checked = request.map(|request| self.check_again(request, out));
         let is_in_time = self.now.since(born) < REQUEST_PATIENCE;
         match (checked, codec::decode(&waiting.command)) {
             (Some(Err(stop)), _) => self.stop(tag, caller.zone, stop, out),
@@ -351,6 +349,16 @@ impl Node {
             }
             _ => self.stop(tag, caller.zone, Failure::NoQuorum.into(), out),
         }
+    }
+
+    /// Checks a request as if it were new, but writes only a refusal to the audit log.
+    fn check_again(&mut self, request: &Request, out: &mut Vec<Output>) -> Result<(), Stop> {
+        let mut audited = Vec::new();
+        let allowed = self.authorize(request, &mut audited);
+        allowed.inspect_err(|_| out.append(&mut audited))?;
+        // `authorize` passes what `plan` refuses.
+        let by = (&request.identity(), request.zone);
+        self.plan(by, request.ask.clone()).map(drop)
     }
 
     /// Proposes a command of this server's own, for example for a caller that disconnected. No

@@ -166,6 +166,8 @@ struct World {
     cut: Vec<(u64, u64)>,
     replies: Vec<(u64, Tag, Reply)>,
     notes: Vec<(u64, OperatorEvent)>,
+    /// Inputs that precede the next one, without a flush in between.
+    gathered: VecDeque<Input>,
     halts: Vec<(u64, Halt)>,
     /// Servers that were opened again because their role changed.
     reopened: Vec<u64>,
@@ -218,6 +220,7 @@ impl World {
             cut: Vec::new(),
             replies: Vec::new(),
             notes: Vec::new(),
+            gathered: VecDeque::new(),
             halts: Vec::new(),
             reopened: Vec::new(),
             configured: Vec::new(),
@@ -279,7 +282,8 @@ impl World {
     }
 
     fn step(&mut self, node: u64, input: Input) {
-        let mut inputs = VecDeque::from([input, Input::Flush]);
+        let mut inputs = core::mem::take(&mut self.gathered);
+        inputs.extend([input, Input::Flush]);
         let reopened = self.reopened.len();
         while let Some(input) = inputs.pop_front() {
             let Some(live) = self.nodes.get_mut(&node) else {

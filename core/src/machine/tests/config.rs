@@ -379,3 +379,17 @@ fn claims_whose_server_left_the_cluster_end() {
         assert_eq!(ends(&world.pass(1)), [(named, cancelled)]);
     }
 }
+
+/// The client chooses the version that it expects, and can guess the next one.
+#[test]
+fn a_change_that_older_rights_allowed_is_not_made() {
+    let mut world = world();
+    let checked = Some(world.machine.shared().mark().change);
+    let guessed = configured(&mut world, Change::Enforce(Enforcement::Warn));
+    let validity = Validity {
+        checked,
+        ..Validity::ALWAYS
+    };
+    let answer = world.valid(validity, Client::None, configure(guessed, policy(2)));
+    assert_eq!(answer, Answer::Refused(Refusal::Outdated));
+}

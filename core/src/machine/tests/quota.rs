@@ -308,3 +308,17 @@ fn a_removed_right_costs_no_other_user_its_turn() {
     let events = world.pass(1);
     assert!(events.contains(&Event::Offered { ticket }), "{events:?}");
 }
+
+#[test]
+fn an_offer_that_loses_its_right_keeps_the_queue_in_order() {
+    let mut world = with_quota(0);
+    let held = world.granted(Client::None, lease("a")).fence;
+    let wait = || acquire("a", Shared, LEASE, 60_000);
+    world.principal = "bob";
+    world.queued(key(1), wait());
+    world.principal = "ann";
+    world.queued(key(2), wait());
+    world.told(Client::None, release("a", held));
+    disallow(&mut world, "ann", "*");
+    assert!(world.machine.audit().is_ok());
+}

@@ -12,14 +12,14 @@ use bytes::Bytes;
 use core::ops::RangeBounds;
 
 impl Pending {
-    /// Puts aside those of these commands that are not proposed again, without their bytes.
+    /// Puts aside those of these commands that are not proposed again, without their bytes and requests.
     pub(super) fn put_aside(&mut self, numbers: impl RangeBounds<u64>) {
         let left = self
             .commands
             .extract_if(numbers, |_, waiting| !waiting.is_wanted());
-        self.left.extend(left.map(|(number, waiting)| {
-            let command = Bytes::new();
-            (number, Waiting { command, ..waiting })
+        self.left.extend(left.map(|(number, mut waiting)| {
+            (waiting.command, waiting.caller.to_check) = (Bytes::new(), None);
+            (number, waiting)
         }));
     }
 

@@ -50,9 +50,11 @@ impl Node {
             let reach = reach.or_insert_with(|| self.reach_of(by, Verb::Lock));
             let why = self.bars(by, Found::Ticket(ticket), reach);
             // A refusal says that nothing was changed, so a claim that may still be granted gets none.
+            // A confirm of this server may be on its way to the log.
             let goes_on = || {
-                self.pending.outlives_caller(ticket, tag)
-                    && self.machine.ticket(by.1, ticket).is_some()
+                self.machine.ticket(by.1, ticket).is_some_and(|view| {
+                    view.offered || view.passed_over || self.pending.outlives_caller(ticket, tag)
+                })
             };
             barred.extend(why.map(|why| (tag, if goes_on() { Failure::Unknown } else { why })));
         }

@@ -130,3 +130,32 @@ fn a_server_that_was_cut_off_ends_no_session_without_the_right() {
         assert!(!is_free(&world), "{is_removed}");
     }
 }
+
+#[test]
+fn a_replaced_api_key_makes_no_lease_longer() {
+    let (mut world, far) = three();
+    let proof = granted(&mut world, "ci", acquire(LOCK, 0));
+    world.run(MS * 200);
+    world.isolate(far);
+    world.principal = key_of("ci");
+    let ttl_ms = Some(3_600_000);
+    world.ask(far, Client::None, Ask::Renew { proof, ttl_ms });
+    world.principal = Principal::Local;
+    configure(&mut world, only_another_key("ci"));
+    heal(&mut world);
+    world.run(MS * 30_000);
+    assert!(is_free(&world));
+}
+
+#[test]
+fn a_request_whose_caller_left_is_not_kept() {
+    let (mut world, far) = three();
+    world.isolate(far);
+    let tag = ask_at(&mut world, far, LOCK);
+    let is_kept = |world: &World| {
+        alloc::format!("{:?}", world.nodes[&far].pending).contains("to_check: Some")
+    };
+    assert!(is_kept(&world));
+    world.step(far, gone(tag));
+    assert!(!is_kept(&world));
+}

@@ -305,12 +305,13 @@ fn a_user_whose_api_key_expires_while_it_waits_gets_no_lock() {
         ask_as(&mut world, "", Ask::release(held));
         world.run(MS * 1_000);
         let reply = world.reply(waiting[0]);
-        assert!(
-            matches!(reply, Some(Reply::Failed(Failure::Unauthenticated(_)))),
-            "{reply:?}"
-        );
-        // Another server may have told a client that has a key or a session: its lock ends by itself.
-        assert!(is_free(&world) || client != Client::None);
+        if client == Client::None {
+            let is_refused = matches!(reply, Some(Reply::Failed(Failure::Unauthenticated(_))));
+            assert!(is_refused && is_free(&world), "{reply:?}");
+        } else {
+            // Another server may have told a client that has a key or a session: its lock ends by itself.
+            assert_eq!(reply, Some(&Reply::Failed(Failure::Unknown)));
+        }
         world.run(MS * 120_000);
         assert!(is_free(&world));
     }
@@ -407,8 +408,7 @@ fn a_conversion_that_is_forbidden_leaves_its_grant_as_it_was() {
 fn configure_with_next(world: &mut World, change: Change) {
     let seen = world.nodes[&1].view().machine.shared().mark().change;
     let (_, change) = world.request(Client::None, configured(seen, change));
-    let node = world.nodes.get_mut(&1).unwrap();
-    node.step(world.now, change, &mut Vec::new());
+    world.gathered.push_back(change);
 }
 
 #[test]
@@ -427,4 +427,60 @@ fn a_request_that_a_change_of_other_rights_overtakes_is_done() {
     configure_with_next(&mut world, Change::Allow(rule("other")));
     granted(&mut world, "lock", acquire(LOCK, 0));
     assert!(!is_free(&world));
+}
+
+#[test]
+fn a_waiter_whose_turn_comes_as_its_api_key_is_replaced_is_not_refused() {
+    for which in [1, 2] {
+        let mut world = world();
+        let held = granted(&mut world, "", acquire(LOCK, 0));
+        let client = clients(&mut world, "lock")[which];
+        let tag = wait(&mut world, "lock", &[client])[0];
+        configure_with_next(&mut world, only_another_key("lock"));
+        ask_as(&mut world, "", Ask::release(held));
+        world.run(MS * 100);
+        assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::Unknown)));
+    }
+}
+
+#[test]
+fn a_server_that_stops_checks_all_locks_of_a_grant_again() {
+    let mut world = world();
+    let billing = || Rule {
+        user: "force".into(),
+        right: right(Verb::Force, "billing/*", Some(0)),
+    };
+    configure(&mut world, Change::Allow(billing()));
+    let both = Parts::alike([path(LOCK), path("billing/7")], Mode::Exclusive).unwrap();
+    let claim = Acquire::of(both, Life::Lease { ttl_ms: 10_000 });
+    let fence = granted(&mut world, "", Ask::Acquire(claim)).fence;
+    configure_with_next(&mut world, Change::Disallow(billing()));
+    world.principal = key_of("force");
+    let force = Force {
+        key: path(LOCK),
+        fence,
+        after_ms: None,
+        cause: cause(),
+    };
+    let (tag, input) = world.request(Client::None, Ask::Force(force));
+    world.gathered.push_back(input);
+    world.step(1, Input::Stop);
+    world.run(MS * 100);
+    assert!(matches!(world.reply(tag), Some(Reply::Failed(_))));
+    assert!(!is_free(&world));
+}
+
+#[test]
+fn a_request_that_is_checked_again_is_logged_once() {
+    let mut world = world();
+    configure(&mut world, Change::Enforce(Enforcement::Warn));
+    configure_with_next(&mut world, Change::Allow(rule("other")));
+    world.notes.clear();
+    granted(&mut world, "read", acquire(LOCK, 0));
+    let notes = world.notes.iter();
+    let lines = notes.filter(|(_, note)| {
+        matches!(note, OperatorEvent::Audited(audited)
+            if matches!(&audited.finding, Finding::Waived(waived) if waived.user == "read"))
+    });
+    assert_eq!(lines.count(), 1);
 }
