@@ -3,7 +3,7 @@
 
 use crate::run::assert_fails;
 use crate::terminal::Terminal;
-use crate::verbs::{Service, read, wait_until};
+use crate::verbs::{Service, is_alive, read, wait_until};
 use std::fs;
 use std::process::Command;
 
@@ -44,6 +44,62 @@ fn a_stopped_command_keeps_its_lock_and_goes_on() {
     shell.wait_for("Stopped");
     shell.press("kill -HUP $$\n");
     service.good(&["acquire", "job", "--wait", "1m"]);
+}
+
+#[test]
+fn a_stopped_command_goes_on_in_the_background() {
+    let service = Service::start();
+    let mut shell = shell(&service);
+    let [script, go, end] = ["script", "go", "end"].map(|name| service.file(name));
+    let made = Command::new("mkfifo").args([&go, &end]).status();
+    assert!(made.expect("it runs").success());
+    let steps = format!("echo it began; read a <{go}; echo got $a; read a <{end}; exit 7");
+    fs::write(&script, steps).expect("there is room");
+    shell.press(&format!("$LOCK job --ttl 10m -- sh {script}\n"));
+    shell.wait_for("it began");
+    shell.press("\x1a");
+    shell.wait_for("Stopped");
+    shell.press(&format!("bg; echo blue >{go}\n"));
+    shell.wait_for("got blue");
+    // The shell has the terminal, and the job has the lock.
+    shell.press("jobs\n");
+    shell.wait_for("Running");
+    assert_fails(&service.run(&["acquire", "job"]), 73, &["held"]);
+    shell.press(&format!(
+        "echo >{end}; wait $(jobs -p); echo ended with $?\n"
+    ));
+    shell.wait_for("ended with 7");
+    assert_eq!(service.good(&["show", "job"]), "job   free\n");
+}
+
+#[test]
+fn a_running_command_that_loses_its_terminal_has_the_lock_until_it_ends() {
+    let service = Service::start();
+    let [script, pid, said, go] = ["script", "pid", "said", "go"].map(|name| service.file(name));
+    let wait = format!("echo $$ >{pid}; echo it began; while [ ! -e {go} ]; do sleep 0.01; done");
+    let close_under = |steps: &str, ttl: &str| {
+        fs::write(&script, steps).expect("there is room");
+        let mut shell = shell(&service);
+        shell.press(&format!("$LOCK job --ttl {ttl} -- sh {script}\n"));
+        shell.wait_for("it began");
+        shell.close();
+        shell
+    };
+    // SIGHUP ends this command, and the lock is released long before its ttl.
+    let _shell = close_under(&wait, "10m");
+    service.good(&["lock", "job", "--wait", "1m", "--", "true"]);
+    assert!(!is_alive(&read(&pid)));
+
+    // This one goes on, and its lock is renewed.
+    let _shell = close_under(&format!("trap 'echo hup >{said}' HUP; {wait}"), "3s");
+    wait_until("it gets SIGHUP", || read(&said) == "hup");
+    let held = service.run(&["acquire", "job", "--wait", "4s"]);
+    let is_running = is_alive(&read(&pid));
+    fs::write(&go, "").expect("there is room");
+    assert_fails(&held, 124, &["the wait ended"]);
+    assert!(is_running);
+    service.good(&["acquire", "job", "--wait", "1m"]);
+    assert!(!is_alive(&read(&pid)));
 }
 
 /// An interactive shell has its own process group, unlike other commands.

@@ -34,6 +34,7 @@ fn child_of(parent: u32, name: &str) -> Option<u32> {
 fn is_ignored(name: &str) -> bool {
     let number = match name {
         "-HUP" => 1,
+        "-INT" => 2,
         "-QUIT" => 3,
         _ => return false,
     };
@@ -48,7 +49,8 @@ fn is_ignored(name: &str) -> bool {
 fn a_signal_reaches_the_command_once() {
     let service = Service::start();
     let traps = "trap 'echo one' USR1; trap 'echo two' USR2; trap 'echo three' HUP; \
-                 trap 'echo four' QUIT; trap 'echo five' ALRM; trap 'echo end; exit 5' TERM";
+                 trap 'echo four' QUIT; trap 'echo five' ALRM; trap 'echo six' INT; \
+                 trap 'echo end; exit 5' TERM";
     let script = format!("{traps}; echo began; {LOOP}");
     let mut command = service.command(&["lock", "job", "--", "sh", "-c", &script]);
     command.process_group(0).stdout(Stdio::piped());
@@ -65,8 +67,10 @@ fn a_signal_reaches_the_command_once() {
         ("-USR2", alone, "two"),
         ("-USR1", alone, "one"),
         ("-USR2", group, "two"),
+        ("-INT", alone, "six"),
         ("-HUP", alone, "three"),
         ("-QUIT", alone, "four"),
+        ("-INT", group, "six"),
         ("-ALRM", alone, "five"),
     ] {
         // Under `nohup` the whole test ignores a signal, and so does the command.
@@ -188,6 +192,53 @@ fn what_a_command_leaves_running_is_ended_and_told_or_stays() {
     let stays: u32 = read(&pid).parse().expect("it is a number");
     assert_eq!(service.good(&["show", "job"]), "job   free\n");
     signal("-KILL", stays); // fails if it is gone
+}
+
+#[test]
+fn orphans_leave_no_zombies_while_the_command_runs() {
+    let service = Service::start();
+    let [pids, end] = ["pids", "end"].map(|name| service.file(name));
+    let script = format!(
+        "for _ in 1 2 3 4 5; do (sleep 60 & echo $! >>{pids}); done; \
+         while [ ! -e {end} ]; do sleep 0.01; done"
+    );
+    let mut locked = start_locked(&service, &["lock", "job"], &script);
+    wait_until("all have begun", || read(&pids).lines().count() == 5);
+    let pids = read(&pids);
+    let orphans: Vec<&str> = pids.lines().collect();
+    let status = |pid: &&str| read(&format!("/proc/{pid}/status"));
+    let adopted = format!("\nPPid:\t{}\n", locked.id());
+    wait_until("the wrapper adopts them", || {
+        orphans.iter().all(|pid| status(pid).contains(&adopted))
+    });
+    // They end together, so the wrapper may get a single SIGCHLD.
+    kill("-KILL", &orphans);
+    wait_until("the wrapper reaps them", || {
+        !orphans.iter().any(|pid| status(pid).contains(&adopted))
+    });
+    assert_eq!(locked.try_wait().expect("it is a child"), None);
+    fs::write(&end, "").expect("there is room");
+    assert_eq!(locked.wait().expect("it is a child").code(), Some(0));
+}
+
+/// The wrapper has messages before the command, since it waits, and after it, since a process is left.
+#[test]
+fn messages_without_a_reader_change_nothing() {
+    let service = Service::start();
+    let pid = service.file("pid");
+    let script = format!("sleep 60 & echo $! >{pid}; exit 3");
+    for start in [r#"exec "$@" 2>&-"#, r#"exec "$@""#] {
+        service.good(&["acquire", "job", "--ttl", "1500ms"]);
+        let (_, dead) = std::io::pipe().expect("there is room");
+        let mut shell = Command::new("sh");
+        shell.args(["-c", start, "sh", env!("CARGO_BIN_EXE_tenure")]);
+        shell.args(["lock", "job", "--", "sh", "-c", &script]);
+        shell.env("TENURE_ENDPOINTS", &service.endpoint);
+        let status = shell.stderr(dead).status().expect("it runs");
+        assert_eq!(status.code(), Some(3), "{start}");
+        assert!(!is_alive(&read(&pid)), "{start}");
+        assert_eq!(service.good(&["show", "job"]), "job   free\n");
+    }
 }
 
 /// Some programs ignore SIGCHLD, and the programs that they start inherit that.

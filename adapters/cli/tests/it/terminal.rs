@@ -82,6 +82,14 @@ impl Terminal {
         pressed.expect("the terminal is there");
     }
 
+    /// Closes the terminal, as when its window is closed or its network connection ends.
+    pub(crate) fn close(&mut self) {
+        self.keys = File::open("/dev/null").expect("it is there");
+        // The thread that reads the screen closes its end at the next output that has no receiver.
+        self.drawn = channel().1;
+        drop(self.inside.write_all(b"\n")); // unless other output has ended that thread
+    }
+
     pub(crate) fn id(&self) -> u32 {
         self.child.id()
     }
