@@ -30,6 +30,7 @@ use std::time::Duration;
 use tenure_core::time::HostTime;
 use tenure_core::token::ApiKey;
 use tenure_rt::net::Dialer;
+use tenure_rt::sync::mpsc;
 use tenure_rt::{block_on, clock, spawn};
 use usage::Usage;
 
@@ -207,17 +208,31 @@ async fn count_at(
         dialer: dialer.clone(),
         api_key: ApiKey(api_key),
     });
+    let (tell, mut errors) = mpsc::channel(1);
     let clients: Vec<_> = (0..bench.clients)
         .map(|number| {
             let endpoint = endpoints[number as usize % endpoints.len()];
-            spawn(client(Arc::clone(&run), number, endpoint, speaks))
+            let (ran, tell) = (
+                client(Arc::clone(&run), number, endpoint, speaks),
+                tell.clone(),
+            );
+            spawn(async move {
+                // One error is enough.
+                ran.await
+                    .inspect_err(|error| drop(tell.try_send(no_service(error))))
+            })
         })
         .collect();
-    clock::sleep(Duration::from_secs_f64(bench.warm_up)).await;
+    // The first error of a client ends the run, since there will be no result.
+    let mut run_for = async |seconds| {
+        let error = clock::timeout(Duration::from_secs_f64(seconds), errors.recv()).await;
+        error.flatten().map_or(Ok(()), Err)
+    };
+    run_for(bench.warm_up).await?;
     let before = usage()?;
     let begin = clock::now();
     run.phase.store(COUNT, Ordering::Relaxed);
-    clock::sleep(Duration::from_secs_f64(bench.seconds)).await;
+    run_for(bench.seconds).await?;
     run.phase.store(STOP, Ordering::Relaxed);
     let took = clock::now().since(begin);
     let usage = usage()?.since(&before);
