@@ -1,8 +1,8 @@
 //! The refusal for a client without the right. It names the user, the operation, and the command
 //! that gives the right.
 
-use crate::config::{Verb, command, service_of};
-use crate::machine::key::Key;
+use crate::config::{Locks, Verb, command, service_of};
+use crate::machine::key::{Key, locks_text};
 use alloc::format;
 use alloc::string::String;
 use core::fmt;
@@ -47,7 +47,9 @@ impl fmt::Display for Forbidden {
         let allow = |right: &str, zone| format!("{}{limit}", command(user, right, zone));
         match &self.wish {
             DeniedTarget::Lock(key) => {
-                let allow = allow(&format!("{name} {key}"), zone);
+                // In a right, a `*` outside of quotes would stand for many locks.
+                let lock = locks_text(&Locks::One(key.as_bytes().into()));
+                let allow = allow(&format!("{name} {lock}"), zone);
                 write!(
                     f,
                     "user {user} may not {name} {key} in zone {zone}; an admin can allow it: {allow}"
