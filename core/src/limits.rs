@@ -12,7 +12,9 @@ pub const ADDRESS_BYTES_MAX: usize = 112;
 pub const LOCATION_BYTES_MAX: usize = 64;
 /// Bytes of a zone's name.
 pub const ZONE_NAME_BYTES_MAX: usize = 64;
-/// Bytes of the whole shared configuration, including its history.
+/// Bytes of the whole shared configuration, including its history. Each change copies and encodes
+/// all of it on the node's thread, so it stays small. The most rules and API keys fit together if
+/// users and locks have names of usual length; otherwise the change is refused.
 pub const CONFIG_BYTES_MAX: usize = 256 << 10;
 /// How long a server may know of a newer configuration without getting it, before it refuses
 /// clients.

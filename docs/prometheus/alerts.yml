@@ -77,8 +77,10 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is slow"
           description: "One sync of a hundred takes over {{ $value | humanizeDuration }}; every change of a lock waits for it."
+      # If a tool renews certificates later than 30 days before their end, use a shorter time.
       - alert: TenureCertificateEnds
-        expr: tenure_certificate_end_seconds > 0 and tenure_certificate_end_seconds - time() < 14 * 86400
+        expr: tenure_certificate_end_seconds > 0 and tenure_certificate_end_seconds - time() < 30 * 86400
+        for: 10m
         labels: {severity: ticket}
         annotations:
           summary: "The certificate in tls.crt of {{ $labels.instance }} ends soon, or has ended"

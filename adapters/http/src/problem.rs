@@ -7,7 +7,6 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use std::borrow::Cow;
 use std::sync::Arc;
-use tenure_core::config::Unauthenticated;
 use tenure_core::ids::{Slot, TraceId};
 use tenure_core::machine::answer::{Blocker, Refusal};
 use tenure_core::node::output::Failure;
@@ -326,7 +325,11 @@ impl Problem {
 
     /// The client proved nothing at a port with TLS.
     pub(crate) fn unauthenticated() -> Self {
-        Self::failed(&Failure::Unauthenticated(Unauthenticated::Nothing))
+        // The text of the native protocol is shorter: a golden vector fixes it, and `tenure` itself
+        // names `tenure login`.
+        let detail = "not authenticated: send an API key or a client certificate; `tenure login` stores an API key, also \
+                      for curl; an operator who can read the token key adds --root DIR, the data directory";
+        Self::new(codes::UNAUTHENTICATED, detail.to_owned())
     }
 
     /// The certificate of the client is not valid.

@@ -148,10 +148,19 @@ impl Folder {
                 .err()
                 .map_or_else(String::new, |error| error.to_string());
             if !complaint.is_empty() && complaint != self.complaint {
-                tracing::error!("{complaint}; the previous certificates stay in use");
+                let until = self.served_until();
+                tracing::error!("{complaint}; the previous certificates stay in use{until}");
             }
             self.complaint = complaint;
         }
+    }
+
+    /// The end of a message that says how much time an operator has to mend the files.
+    fn served_until(&self) -> String {
+        self.given.ends().map_or_else(String::new, |ends| {
+            let days = ends.saturating_sub(clock::since_1970()).as_secs() / 86_400;
+            format!(", and that of the server ends in {days} days")
+        })
     }
 
     /// Logs that the certificate expires soon, or has expired.

@@ -9,7 +9,9 @@ use tenure_core::time::HostTime;
 use tracing::field::display;
 use tracing::{Level, enabled};
 
-/// Limits the lines of the log target `audit`: ten refusals a second, and ten others.
+/// Limits the lines of the log target `audit`: ten refusals a second, and ten others. A client with
+/// the token key can take thousands of locks a second, and their lines would push all others out of
+/// the log's buffer. The lines for changes of users have no limit.
 #[derive(Debug, Default)]
 pub(super) struct Audit {
     refusals: Seldom,

@@ -53,7 +53,8 @@ pub(super) fn note(request: &Request, finding: Finding) -> Output {
 }
 
 /// Why an allowed request is logged, if it is: the client has the token key and does more than
-/// read, or the request changes users.
+/// read, or the request changes users. Reads change nothing and a release needs only its token, so
+/// for those the line that the transport logs for each connection is enough.
 pub(super) fn allowed(request: &Request, user: &str, zone: &str) -> Option<Finding> {
     let is_of_users = matches!(&request.ask, Ask::Admin(Admin::Configure(change)) if change.change.is_of_rights());
     // A holder repeats these all the time.
