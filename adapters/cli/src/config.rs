@@ -12,14 +12,14 @@ use tenure_core::values::may_be_secret;
 pub(crate) async fn config(config: &Config) -> Result<(), Exit> {
     match &config.verb {
         ConfigVerb::Show { service, print } => {
-            let config = web::ask(service, &Ask::get("/v1/config")).await?;
+            let config = web::read_config(service, "/v1/config").await?;
             match print.output {
                 Output::Json => print::line(&config.to_string()),
                 Output::Table => show(&config),
             }
         }
         ConfigVerb::History { service, print } => {
-            let history = web::ask(service, &Ask::get("/v1/config/history")).await?;
+            let history = web::read_config(service, "/v1/config/history").await?;
             match print.output {
                 Output::Json => print::line(&history.to_string()),
                 Output::Table => show_history(&history),

@@ -26,7 +26,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 pub(crate) async fn member(member: &Member) -> Result<(), Exit> {
     match &member.verb {
         MemberVerb::Ls { service, print } => {
-            let members = web::ask(service, &Ask::get("/v1/members")).await?;
+            let members = web::read_config(service, "/v1/members").await?;
             match print.output {
                 Output::Json => print::line(&members.to_string()),
                 Output::Table => ls(service, &members).await,

@@ -109,8 +109,13 @@ pub(crate) fn converted(parts: &Parts, fence: Fence, output: Output) -> Result<(
 /// Warns people that an answer may be outdated. Programs do not read standard error.
 pub(crate) fn warn_if_stale<T>(seen: &Seen<T>) {
     if seen.is_stale {
-        eprintln!("tenure: this is the last state that one server knows; it may be outdated");
+        warn_of_stale();
     }
+}
+
+/// Says that one server answered alone.
+pub(crate) fn warn_of_stale() {
+    eprintln!("tenure: this is the last state that one server knows; it may be outdated");
 }
 
 /// Prints one lock with its holders and its queue.

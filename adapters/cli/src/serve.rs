@@ -84,7 +84,8 @@ fn settings(serve: &Serve) -> Result<(Settings, Option<String>), Exit> {
         let origin = origin(serve)?;
         let token_key = token_key(serve, &data, &origin)?;
         let at = (listen, serve.advertise.as_deref());
-        let settings = Settings::at(at, origin, data, token_key).map_err(config)?;
+        let mut settings = Settings::at(at, origin, data, token_key).map_err(config)?;
+        settings.names.clone_from(&serve.names);
         let founded = serve.bootstrap.then(|| founded(&settings));
         return Ok((settings, founded));
     }

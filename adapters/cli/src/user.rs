@@ -2,13 +2,21 @@
 
 use crate::args::{Output, Print, Service, duration};
 use crate::config::{ask, print_change, text};
-use crate::exit::Exit;
+use crate::exit::{Code, Exit};
 use crate::print::{self, age, word};
 use crate::table::Table;
-use crate::web::{self, Ask, escaped};
+use crate::web::{self, escaped};
 use clap::{Args, Subcommand};
 use serde_json::Value;
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
+
+pub(crate) use explain::explain;
+
+mod explain;
 
 /// What `user` does.
 #[derive(Debug, Args)]
@@ -43,9 +51,8 @@ enum UserVerb {
         /// Give the user all rights.
         #[arg(long, conflicts_with = "allow")]
         admin: bool,
-        /// Lifetime of the API key. Default: a year.
-        #[arg(long, value_name = "TIME", value_parser = duration)]
-        ttl: Option<Duration>,
+        #[command(flatten)]
+        key: NewKey,
         #[command(flatten)]
         service: Service,
     },
@@ -54,9 +61,8 @@ enum UserVerb {
         /// Name of the user.
         #[arg(value_name = "USER")]
         name: String,
-        /// Lifetime of the API key. Default: a year.
-        #[arg(long, value_name = "TIME", value_parser = duration)]
-        ttl: Option<Duration>,
+        #[command(flatten)]
+        key: NewKey,
         /// Invalidate the user's other API keys at once.
         #[arg(long)]
         only: bool,
@@ -86,6 +92,17 @@ enum UserVerb {
     Disallow(Given),
 }
 
+/// The options of a new API key.
+#[derive(Debug, Args)]
+struct NewKey {
+    /// Lifetime of the API key. Default: a year.
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    ttl: Option<Duration>,
+    /// Write a client certificate that counts as the API key to this new file, for `curl --cert FILE --cacert FILE`.
+    #[arg(long, value_name = "FILE")]
+    cert: Option<PathBuf>,
+}
+
 /// A right of a user.
 #[derive(Debug, Args)]
 struct Given {
@@ -102,7 +119,7 @@ struct Given {
 pub(crate) async fn user(user: &User) -> Result<(), Exit> {
     match &user.verb {
         UserVerb::Ls { service, print } => {
-            let users = web::ask(service, &Ask::get("/v1/users")).await?;
+            let users = web::read_config(service, "/v1/users").await?;
             match print.output {
                 Output::Json => print::line(&users.to_string()),
                 Output::Table => show(&users),
@@ -112,7 +129,7 @@ pub(crate) async fn user(user: &User) -> Result<(), Exit> {
             name,
             allow,
             admin,
-            ttl,
+            key,
             service,
         } => {
             let allow = if *admin {
@@ -122,17 +139,17 @@ pub(crate) async fn user(user: &User) -> Result<(), Exit> {
             };
             let mut form = vec![("user", name.as_str())];
             form.extend(allow.into_iter().flat_map(|right| given(right, service)));
-            new_key("/v1/users", form, *ttl, service).await
+            new_key("/v1/users", form, key, service).await
         }
         UserVerb::Key {
             name,
-            ttl,
+            key,
             only,
             service,
         } => {
             let form = only.then_some(("only", "true"));
             let path = format!("{}:key", address(name));
-            new_key(&path, form.into_iter().collect(), *ttl, service).await
+            new_key(&path, form.into_iter().collect(), key, service).await
         }
         UserVerb::Rm { name, service } => {
             let changed = ask("DELETE", &address(name), Vec::new(), None, service).await?;
@@ -175,19 +192,45 @@ async fn change(of: &Given, verb: &str, limits: &[(&str, &Option<String>)]) -> R
 async fn new_key(
     path: &str,
     mut form: Vec<(&str, &str)>,
-    ttl: Option<Duration>,
+    key: &NewKey,
     service: &Service,
 ) -> Result<(), Exit> {
-    let ttl = ttl.map(|ttl| format!("{}ms", ttl.as_millis()));
+    let ttl = key.ttl.map(|ttl| format!("{}ms", ttl.as_millis()));
     form.extend(ttl.as_deref().map(|ttl| ("ttl", ttl)));
-    let added = ask("POST", path, form, None, service).await?;
+    form.extend(key.cert.is_some().then_some(("certificate", "true")));
+    let added = ask("POST", path, form, None, service);
+    let added = match &key.cert {
+        Some(file) => save_certificate(file, added).await?,
+        None => added.await?,
+    };
     if added["old"] == true {
         eprintln!(
             "tenure: this API key ends with the old token key, because some servers do not sign with the new one. \
              See `tenure doctor`, and make another key then"
         );
     }
-    print::line(text(&added["api_key"]))
+    match key.cert {
+        Some(_) => print_change(&added),
+        None => print::line(text(&added["api_key"])),
+    }
+}
+
+/// Writes the certificate of an answer to a new file that only its owner can read. The file exists
+/// before the request is sent, so that a wrong path replaces no API key.
+async fn save_certificate(
+    path: &Path,
+    added: impl Future<Output = Result<Value, Exit>>,
+) -> Result<Value, Exit> {
+    let system = |error: io::Error| Exit::new(Code::System, format!("{}: {error}", path.display()));
+    let mut options = OpenOptions::new();
+    let file = options.write(true).create_new(true).mode(0o600).open(path);
+    let mut file = file.map_err(system)?;
+    let saved = added.await.and_then(|added| {
+        let written = file.write_all(text(&added["certificate"]).as_bytes());
+        written.and_then(|()| file.sync_all()).map_err(system)?;
+        Ok(added)
+    });
+    saved.inspect_err(|_| drop(fs::remove_file(path)))
 }
 
 fn show(users: &Value) -> Result<(), Exit> {

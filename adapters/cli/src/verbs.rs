@@ -1,12 +1,13 @@
 //! The commands `acquire`, `release`, `explain`, `show` and `ls`.
 
-use crate::args::{Acquire, Claim, Ls, Output, Proved, Release, Service, Show, Ttl};
+use crate::args::{Acquire, Claim, Explain, Ls, Output, Proved, Release, Service, Show, Ttl};
 use crate::ended;
 use crate::exit::{Code, Exit};
 use crate::holder;
 use crate::print;
 use crate::shown;
 use crate::table::Table;
+use crate::user;
 use crate::way;
 use bytes::Bytes;
 use std::io::IsTerminal as _;
@@ -133,7 +134,11 @@ pub(crate) async fn acquire(acquire: &Acquire) -> Result<(), Exit> {
     print::grant(&grant, &guard.leave().text(), acquire.print.output)
 }
 
-pub(crate) async fn explain(asked: &Acquire) -> Result<(), Exit> {
+pub(crate) async fn explain(words: &Explain) -> Result<(), Exit> {
+    let asked = &words.acquire;
+    if let Some(name) = &words.user {
+        return user::explain(name, asked).await;
+    }
     let client = service(&asked.service)?;
     let request = claim(&client, &asked.claim, holder::parent()).wait(asked.wait);
     let seen = request.explain().await.map_err(|error| refused(&error))?;

@@ -20,6 +20,7 @@ static WAY: OnceLock<Way> = OnceLock::new();
 #[derive(Debug, Default)]
 struct Way {
     dialer: Dialer,
+    is_root: bool,
     /// The identifiers of the cluster's certificate authorities: two during a rotation of the token
     /// key.
     authorities: Vec<String>,
@@ -66,6 +67,7 @@ fn as_root(root: &Path) -> Result<Way, Exit> {
             .map(|member| member.client)
             .collect(),
         dialer: opened.dialer,
+        is_root: true,
         authorities: opened.authorities,
         ..Way::default()
     })
@@ -105,6 +107,7 @@ fn as_user(said: &[String]) -> Result<Way, Exit> {
     })?;
     Ok(Way {
         dialer,
+        is_root: false,
         authorities: vec![authority],
         api_key: Some(login.api_key),
         api_key_file: given
@@ -123,6 +126,11 @@ fn is_here(endpoint: &str) -> bool {
 /// serve --dev`.
 pub(crate) fn is_elsewhere() -> bool {
     matches!(Login::saved(), Ok(Some(_)))
+}
+
+/// Whether this process is an operator with the token key.
+pub(crate) fn is_root() -> bool {
+    WAY.get().is_some_and(|way| way.is_root)
 }
 
 /// Whether this is the identifier of a certificate authority of the cluster.

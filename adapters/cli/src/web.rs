@@ -2,7 +2,7 @@
 
 use crate::args::Service;
 use crate::exit::{Code, Exit};
-use crate::{reach, verbs, way};
+use crate::{print, reach, verbs, way};
 use serde_json::Value;
 use std::time::Duration;
 use tenure_core::time::HostTime;
@@ -16,6 +16,9 @@ pub(crate) use tenure_server::ask::{Ask, escaped};
 /// How long to wait for further servers after the first has answered.
 const LATE: Duration = Duration::from_millis(200);
 
+/// How long to wait for an answer that needs no majority.
+const STALE_PATIENCE: Duration = Duration::from_secs(4);
+
 /// The path of a resource in the zone.
 pub(crate) fn in_zone(service: &Service, path: &str) -> String {
     format!("/v1/zones/{}/{path}", escaped(&service.zone))
@@ -27,6 +30,25 @@ pub(crate) async fn ask(service: &Service, ask: &Ask<'_>) -> Result<Value, Exit>
     let addresses = addresses(service).await?;
     let addresses = the_living(way::dialer(), &addresses, until).await;
     ask_first(&addresses, until, ask).await
+}
+
+/// Reads a part of the shared configuration, to print it. An operator with the token key needs it
+/// most when there is no majority, and then gets what one server knows, with a warning.
+pub(crate) async fn read_config(service: &Service, path: &str) -> Result<Value, Exit> {
+    let until = clock::now().plus(service.patience());
+    let addresses = addresses(service).await?;
+    let addresses = the_living(way::dialer(), &addresses, until).await;
+    match ask_first(&addresses, until, &Ask::get(path)).await {
+        Err(exit) if exit.code == Code::NoService && way::is_root() => {
+            let (path, until) = (
+                format!("{path}?stale=true"),
+                clock::now().plus(STALE_PATIENCE),
+            );
+            let known = ask_first(&addresses, until, &Ask::get(&path)).await;
+            known.inspect(|_| print::warn_of_stale()).map_err(|_| exit)
+        }
+        read => read,
+    }
 }
 
 /// The HTTP addresses of the servers, which a native endpoint reports.

@@ -53,7 +53,15 @@ pub(crate) fn is_alone(field: &'static str, others: &[bool]) -> Result<(), Probl
 impl Context {
     /// The configuration, with its slot in the log and the agreed time there.
     pub(crate) async fn read_config(&self) -> Result<(Shared, Slot, ClusterTime), Problem> {
-        match self.read(Ask::Read(Query::Config)).await? {
+        self.look_at_config(false).await
+    }
+
+    /// Like [`Self::read_config`]. If `is_stale`, this server answers alone, also without a majority.
+    pub(crate) async fn look_at_config(
+        &self,
+        is_stale: bool,
+    ) -> Result<(Shared, Slot, ClusterTime), Problem> {
+        match self.read(Query::Config.ask(is_stale)).await? {
             Reply::Config {
                 shared,
                 slot,

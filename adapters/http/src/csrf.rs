@@ -4,6 +4,7 @@
 //! addresses with a host name. A website could have pointed such a name to this server (DNS
 //! rebinding), so the name must be one of this server.
 
+use crate::context::AppState;
 use crate::credentials::By;
 use crate::problem::{Answered, Problem};
 use axum::extract::{Request, State};
@@ -12,9 +13,8 @@ use axum::http::uri::Authority;
 use axum::http::{HeaderMap, Method};
 use axum::middleware::Next;
 use std::net::IpAddr;
-use tenure_core::config::Config;
+use std::sync::Arc;
 use tenure_core::values::Address;
-use tenure_host::Published;
 use tenure_rt::tls::User;
 
 /// The header in which browsers say where the page of a request comes from (Fetch Metadata, W3C).
@@ -27,7 +27,7 @@ const SEC_FETCH_MODE: &str = "sec-fetch-mode";
 /// need to. At a port without TLS this also refuses every request of a page whose host name was
 /// pointed to this server.
 pub(crate) async fn if_it_is_wanted(
-    State(config): State<Published>,
+    State(state): State<Arc<AppState>>,
     request: Request,
     next: Next,
 ) -> Answered {
@@ -40,7 +40,7 @@ pub(crate) async fn if_it_is_wanted(
         }
         // With TLS the certificate proves that the host name belongs to this server.
         None if By::of(request.extensions()) != User::Local => {}
-        None => check_names(&config.now(), &request)?,
+        None => check_names(&state, &request)?,
     }
     Ok(next.run(request).await)
 }
@@ -58,17 +58,19 @@ enum Named {
 }
 
 impl Named {
-    fn by(name: &Authority, config: &Config) -> Self {
+    fn by(name: &Authority, state: &AppState) -> Self {
         let host = name.host();
         let host = host.strip_suffix('.').unwrap_or(host);
         let is_address = host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
         let is_host_of = |address: &String| {
             Address::meant(address).is_ok_and(|known| known.host().eq_ignore_ascii_case(host))
         };
+        let (config, names) = (state.config.now(), state.given.names());
         let mut members = config.shared().members().iter();
         if is_address
             || host.eq_ignore_ascii_case("localhost")
             || members.any(|member| is_host_of(&member.http))
+            || names.iter().any(|name| name.eq_ignore_ascii_case(host))
         {
             Self::Here
         } else if host.contains('.') || name.port().is_some() {
@@ -79,7 +81,7 @@ impl Named {
     }
 }
 
-fn check_names(config: &Config, request: &Request) -> Result<(), Problem> {
+fn check_names(state: &AppState, request: &Request) -> Result<(), Problem> {
     let headers = request.headers();
     let origin = headers.get(ORIGIN);
     if origin.is_none() && !is_of_browser(headers) {
@@ -90,12 +92,12 @@ fn check_names(config: &Config, request: &Request) -> Result<(), Problem> {
     // Browsers accept host names that the standard does not allow.
     let by = |host: &str| {
         host.parse()
-            .map_or(Named::Anywhere, |name| Named::by(&name, config))
+            .map_or(Named::Anywhere, |name| Named::by(&name, state))
     };
     let named = host.map_or(Named::Here, by);
     if named == Named::Anywhere {
-        let detail = "open this server by an IP address, `localhost`, a name in the list of members, or through a \
-                      proxy with TLS";
+        let detail = "open this server by an IP address, `localhost`, a name in the list of members or in its \
+                      setting `names`, or through a proxy with TLS";
         return Err(Problem::bad_value("Host", detail));
     }
     // Behind an upstream, only the proxy knows the origin that it serves.

@@ -123,8 +123,8 @@ requests! {
 
     Policy { members_min, leader_location, rights, by }
     Zone { locks, tickets, sessions, state, rate, by }
-    NewUser { user, right, zone, max_locks, rate, key_ttl, by }
-    NewKey { key_ttl, only, by }
+    NewUser { user, right, zone, max_locks, rate, key_ttl, certificate, by }
+    NewKey { key_ttl, only, certificate, by }
     Right { right, zone, max_locks, rate, by }
     NewMember { role, peer, client, http, location, by }
     /// The addresses and the location of a member.

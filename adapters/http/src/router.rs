@@ -27,7 +27,7 @@ const HEALTH: [&str; 3] = ["/healthz", "/readyz", "/metrics"];
 
 /// The routes of a server that is ready.
 pub(crate) fn router(state: Arc<AppState>) -> Router {
-    let wanted = from_fn_with_state(state.config.clone(), if_it_is_wanted);
+    let wanted = from_fn_with_state(Arc::clone(&state), if_it_is_wanted);
     let in_zone = from_fn_with_state(state.config.clone(), enter);
     let counted = from_fn_with_state(Arc::clone(&state.metrics), metrics::count);
     let followed = from_fn_with_state(Arc::clone(&state.metrics), trace::follow);
@@ -52,7 +52,7 @@ pub(crate) fn router(state: Arc<AppState>) -> Router {
 /// The routes of a server that already has `max` connections of clients. Operators can still check
 /// its health.
 pub(crate) fn full(state: Arc<AppState>, max: usize) -> Router {
-    let wanted = from_fn_with_state(state.config.clone(), if_it_is_wanted);
+    let wanted = from_fn_with_state(Arc::clone(&state), if_it_is_wanted);
     let health = move |state: State<Arc<AppState>>, request: Request| async move {
         let path = request.uri().path();
         find(request.method(), path)?;

@@ -6,12 +6,14 @@
 
 mod authority;
 mod caller;
+mod enrolled;
 mod given;
 mod session;
 mod trust;
 
 pub use authority::{Authorities, AuthorityId, IssueError};
 pub use caller::{PeerIdentity, User};
+pub use enrolled::Enrolled;
 pub use given::{Given, GivenError};
 pub(crate) use session::Session;
 

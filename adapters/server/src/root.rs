@@ -1,5 +1,5 @@
-//! Access for operators who can read a server's token key. It needs no user, and reading needs no
-//! majority.
+//! Access for operators who can read a server's token key. It needs no user, so it also works at a
+//! server that has no majority and cannot know the current users.
 
 use crate::key::{self, KeyError};
 use crate::members_file;

@@ -39,6 +39,7 @@ impl Security {
             .into_iter()
             .flatten()
             .filter(|host| host.is_ascii())
+            .chain(given.names())
             .collect();
         Ok(Self {
             server: Identity::server(&authorities, hosts)?,

@@ -315,7 +315,7 @@ impl Listening {
         if remote != 0 && remote != found.len() {
             return Err(StartError::Mixed);
         }
-        let given = Given::default();
+        let given = Given::with_names(settings.names.clone());
         let folder = settings.certificates.as_deref();
         let folder = folder.map(|path| Folder::open(path, &given, settings.look_every));
         let folder = folder.transpose()?;

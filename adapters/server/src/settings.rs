@@ -26,8 +26,10 @@ use tenure_core::ids::{ClusterId, NodeId};
 use tenure_core::values::{self, Address, AddressError, PathError, bare, check_path};
 
 mod hint;
+mod names;
 mod origin;
 
+pub use names::host_name;
 pub use origin::{Join, Origin, Proof, TokenKey};
 
 /// The default HTTP port of a development server. The port for native clients is one higher, and
@@ -97,6 +99,8 @@ pub struct Settings {
     pub tls: bool,
     /// The folder with certificates that an operator provides, if there is one.
     pub certificates: Option<PathBuf>,
+    /// Further hosts by which clients reach this server. Its certificate names them.
+    pub names: Vec<String>,
     /// How often the files of certificates and of the token key are read.
     pub look_every: Duration,
 }
@@ -110,6 +114,7 @@ struct File {
     data: PathBuf,
     bind: Option<String>,
     tls: Option<PathBuf>,
+    names: Option<Vec<String>>,
     token_key: Option<PathBuf>,
     members: Option<BTreeMap<String, Listed>>,
     listen: Option<Listed>,
@@ -193,6 +198,9 @@ impl Settings {
             .as_deref()
             .map(|folder| beside(path, "tls", folder));
         let certificates = certificates.transpose()?;
+        let names = file.names.iter().flatten().map(|name| {
+            host_name(name).map_err(|why| value_error(path, format!("`names`: {name:?}: {why}")))
+        });
         Ok(Self {
             origin,
             member,
@@ -201,6 +209,7 @@ impl Settings {
             bind,
             tls: false,
             certificates,
+            names: names.collect::<Result<_, _>>()?,
             look_every: LOOK_EVERY,
         })
     }
@@ -279,6 +288,7 @@ impl Settings {
             bind,
             tls: false,
             certificates: None,
+            names: Vec::new(),
             look_every: LOOK_EVERY,
         })
     }
@@ -327,6 +337,7 @@ impl Settings {
             bind: None,
             tls: false,
             certificates: None,
+            names: Vec::new(),
             look_every: LOOK_EVERY,
         }
     }

@@ -2,10 +2,10 @@
 
 use crate::configure::{hash, is_alone, marked};
 use crate::context::{Context, unexpected};
-use crate::document::millis;
+use crate::document::{labelled, millis};
 use crate::handlers::users::{RightBody, RuleBody};
 use crate::keys::to_hex;
-use crate::params::Policy;
+use crate::params::{Inspect, Policy};
 use crate::problem::{Answered, Problem};
 use axum::response::Response;
 use schemars::JsonSchema;
@@ -16,7 +16,7 @@ use tenure_core::config::{
 };
 use tenure_core::ids::Slot;
 use tenure_core::machine::Used;
-use tenure_core::node::input::{Ask, Query};
+use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
 use tenure_core::time::ClusterTime;
 use tenure_core::values::Address;
@@ -360,17 +360,19 @@ fn config(shared: &Shared, used: &[Used], slot: Slot) -> Response {
     marked(mark, slot, &body)
 }
 
-pub(crate) async fn show(context: Context, _: Box<()>) -> Answered {
-    match context.read(Ask::Read(Query::Config)).await? {
+pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> Answered {
+    let is_stale = fields.stale.unwrap_or_default();
+    match context.read(Query::Config.ask(is_stale)).await? {
         Reply::Config {
             shared, slot, used, ..
-        } => Ok(config(&shared, &used, slot)),
+        } => Ok(labelled(config(&shared, &used, slot), is_stale)),
         reply => Err(unexpected(reply)),
     }
 }
 
-pub(crate) async fn show_members(context: Context, _: Box<()>) -> Answered {
-    let (shared, slot, now) = context.read_config().await?;
+pub(crate) async fn show_members(context: Context, fields: Box<Inspect>) -> Answered {
+    let is_stale = fields.stale.unwrap_or_default();
+    let (shared, slot, now) = context.look_at_config(is_stale).await?;
     let invites = shared.invites().iter().filter(|it| it.until > now);
     let invite = |invite: &Invite| InviteBody {
         secret_hash: to_hex(&invite.secret_hash),
@@ -384,15 +386,17 @@ pub(crate) async fn show_members(context: Context, _: Box<()>) -> Answered {
         leaving: shared.leaving().iter().map(MemberBody::of).collect(),
         invitations: invites.map(invite).collect(),
     };
-    Ok(marked(shared.mark(), slot, &body))
+    Ok(labelled(marked(shared.mark(), slot, &body), is_stale))
 }
 
-pub(crate) async fn show_history(context: Context, _: Box<()>) -> Answered {
-    let (shared, slot, now) = context.read_config().await?;
+pub(crate) async fn show_history(context: Context, fields: Box<Inspect>) -> Answered {
+    let is_stale = fields.stale.unwrap_or_default();
+    let (shared, slot, now) = context.look_at_config(is_stale).await?;
     let changes = shared.history().rev();
     let changes = changes.map(|past| PastBody::of(&shared, past, now));
     let changes = changes.collect();
-    Ok(marked(shared.mark(), slot, &HistoryBody { changes }))
+    let history = marked(shared.mark(), slot, &HistoryBody { changes });
+    Ok(labelled(history, is_stale))
 }
 
 /// A member that has no TLS yet, while others have. Its clients need no API key. In a cluster on one

@@ -3,21 +3,25 @@
 use crate::configure::{hash, marked};
 use crate::context::{Context, unexpected};
 use crate::credentials::KEY_PREFIX;
-use crate::document::{is_false, millis, ok};
+use crate::document::{is_false, labelled, millis, ok};
+use crate::keyring::Keyring;
 use crate::keys::to_hex;
-use crate::params::{self, Change, NewKey, NewUser};
+use crate::params::{self, Change, Inspect, NewKey, NewUser};
 use crate::problem::{Answered, Problem};
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
+use std::time::Duration;
 use tenure_core::config::{self, ApiKey, KeyHash, Right, Rule, Shared, UserQuota, Verb};
 use tenure_core::ids::ZoneId;
+use tenure_core::limits::API_KEY_MS_MAX;
 use tenure_core::machine::key::{locks_named, locks_text};
 use tenure_core::node::input::Ask;
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::time::ClusterTime;
 use tenure_core::values::Span;
+use tenure_rt::tls::Enrolled;
 
 /// The default validity of an API key: a year.
 const KEY_MS: u64 = 365 * 24 * 3_600_000;
@@ -85,7 +89,12 @@ pub(crate) struct NewKeyBody {
     hash: String,
     user: String,
     /// The API key. It is shown only once, since the cluster stores only its hash.
-    api_key: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    api_key: Option<String>,
+    /// In place of the API key, as PEM: a client certificate, its private key, and the certificate
+    /// of the cluster's authority.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    certificate: Option<String>,
     /// The key ends with the old token key, because some servers do not sign with the new one.
     #[serde(skip_serializing_if = "is_false")]
     old: bool,
@@ -163,11 +172,12 @@ impl<'a> UsersBody<'a> {
 }
 
 /// Lists the users.
-pub(crate) async fn list(context: Context, _: Box<()>) -> Answered {
-    let (shared, slot, now) = context.read_config().await?;
+pub(crate) async fn list(context: Context, fields: Box<Inspect>) -> Answered {
+    let is_stale = fields.stale.unwrap_or_default();
+    let (shared, slot, now) = context.look_at_config(is_stale).await?;
     let signer = context.state().keyring.now().signer;
     let body = UsersBody::of(&shared, (now, &signer));
-    Ok(marked(shared.mark(), slot, &body))
+    Ok(labelled(marked(shared.mark(), slot, &body), is_stale))
 }
 
 /// Shows the user that sends the request.
@@ -206,7 +216,13 @@ pub(crate) async fn add(context: Context, fields: Box<NewUser>) -> Answered {
         let right = right.transpose()?;
         Ok(right.map(|right| limited_as_before(shared, user, right, limits)))
     };
-    give(context, user, (fields.key_ttl, false), fields.by, new).await
+    let key = NewKey {
+        key_ttl: fields.key_ttl,
+        only: None,
+        certificate: fields.certificate,
+        by: fields.by,
+    };
+    give(context, user, key, new).await
 }
 
 /// Gives a user another API key.
@@ -216,8 +232,7 @@ pub(crate) async fn give_key(context: Context, fields: Box<NewKey>) -> Answered 
         is_known(shared, user)?;
         Ok(None)
     };
-    let is_only = fields.only.unwrap_or_default();
-    give(context, user, (fields.key_ttl, is_only), fields.by, known).await
+    give(context, user, *fields, known).await
 }
 
 /// Removes the API keys of a user, and the rules for exactly this name.
@@ -333,30 +348,55 @@ fn right_of(
 async fn give(
     context: Context,
     user: String,
-    (ttl, is_only): (Option<Span>, bool),
-    by: Option<String>,
+    fields: NewKey,
     right: impl FnOnce(&Shared, &str) -> Result<Option<Right>, Problem>,
 ) -> Answered {
     let keyring = context.state().keyring.now();
-    let api_key = draw_key(&keyring.authority)?;
+    let ttl_ms = fields.key_ttl.map_or(KEY_MS, Span::ms);
+    let (stored, api_key, certificate) = if fields.certificate.unwrap_or_default() {
+        let (stored, pem) = draw_certificate(&keyring, &user, ttl_ms)?;
+        (stored, None, Some(pem))
+    } else {
+        let api_key = draw_key(&keyring.authority)?;
+        (KeyHash::of(&api_key), Some(api_key), None)
+    };
     let change = |shared: &Shared| {
         Ok(config::Change::ApiKey {
-            hash: KeyHash::of(&api_key),
-            ttl_ms: ttl.map_or(KEY_MS, Span::ms),
-            is_only,
+            hash: stored,
+            ttl_ms,
+            is_only: fields.only.unwrap_or_default(),
             right: right(shared, &user)?,
             user: user.clone(),
         })
     };
-    let (mark, slot) = context.change(by, change).await?;
+    let (mark, slot) = context.change(fields.by, change).await?;
     let body = NewKeyBody {
         change: mark.change.get(),
         hash: hash(mark),
         user,
         api_key,
+        certificate,
         old: keyring.authority != keyring.signer,
     };
     Ok(marked(mark, slot, &body))
+}
+
+/// Creates a client certificate. Returns its stored form, and the file for the client. Like an API
+/// key, the file also proves the servers.
+fn draw_certificate(
+    keyring: &Keyring,
+    user: &str,
+    ttl_ms: u64,
+) -> Result<(KeyHash, String), Problem> {
+    let plain = || Problem::bad_value("certificate", "this server uses no TLS: use an API key");
+    let cluster = keyring.cluster.as_ref().ok_or_else(plain)?;
+    // The change itself refuses a longer time, and names the limit.
+    let life = Duration::from_millis(ttl_ms.min(API_KEY_MS_MAX));
+    let new = Enrolled::new(user, &keyring.authority, life).map_err(|error| {
+        tracing::error!(%error, "a user gets no certificate");
+        Problem::failed(&Failure::Busy)
+    })?;
+    Ok((new.hash, new.pem + &cluster.certificate))
 }
 
 /// Draws an API key. It contains the ID of the cluster, by which a client recognizes the servers for

@@ -198,6 +198,7 @@ fields! {
     max_locks: Option<NonZeroU32> = Parsed(values::bound, "expected a number from 1, or none"), Bound, "100",
         "The most locks that the user can hold and wait for, in each zone. Only for a right to `lock`.";
     only: bool = FLAG, Flag, "true", "Invalidate the user's other API keys.";
+    certificate: bool = FLAG, Flag, "false", "Return a client certificate that counts as an API key. Only with TLS.";
     locks: Option<u64> = BOUND, Bound, "100000", "The maximum number of grants and waiting claims in the zone.";
     tickets: Option<u64> = BOUND, Bound, "1000", "The maximum number of waiting claims in the zone.";
     sessions: Option<u64> = BOUND, Bound, "1000", "The maximum number of sessions in the zone.";

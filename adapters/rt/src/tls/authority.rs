@@ -43,7 +43,7 @@ const PKCS8_HEAD: [u8; 35] = [
 pub struct IssueError(String);
 
 impl IssueError {
-    fn new(error: impl Display) -> Self {
+    pub(super) fn new(error: impl Display) -> Self {
         Self(error.to_string())
     }
 }
@@ -177,9 +177,14 @@ impl Authority {
         })
     }
 
-    /// Creates a certificate for this role, with its key. `hosts` are further names and addresses
-    /// of a server that browsers and other clients may use.
-    fn issue(&self, role: Role, hosts: &[String]) -> Result<CertifiedKey, IssueError> {
+    /// Creates a certificate for this role, with its key, `now` after 1970. `hosts` are further
+    /// names and addresses of a server that browsers and other clients may use.
+    fn issue(
+        &self,
+        role: Role,
+        hosts: &[String],
+        now: Duration,
+    ) -> Result<CertifiedKey, IssueError> {
         let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(IssueError::new)?;
         let mut params = CertificateParams::default();
         params.distinguished_name = name(role.host());
@@ -194,13 +199,7 @@ impl Authority {
             Role::Root => vec![ExtendedKeyUsagePurpose::ClientAuth],
         };
         params.use_authority_key_identifier_extension = true;
-        let now = clock::since_1970();
-        let date = |since_1970: Duration| {
-            let seconds = i64::try_from(since_1970.as_secs()).unwrap_or(i64::MAX);
-            OffsetDateTime::from_unix_timestamp(seconds).map_err(IssueError::new)
-        };
-        params.not_before = date(now.saturating_sub(EARLIER))?;
-        params.not_after = date(now + LIFE)?;
+        (params.not_before, params.not_after) = validity(now, LIFE)?;
         let signed = params.signed_by(&key, &self.issuer);
         let signed = signed.map_err(IssueError::new)?;
         let private = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(key.serialize_der()));
@@ -210,7 +209,22 @@ impl Authority {
     }
 }
 
-fn name(common: &str) -> DistinguishedName {
+/// The first and the last moment of a certificate that is made `now` after 1970.
+pub(super) fn validity(
+    now: Duration,
+    life: Duration,
+) -> Result<(OffsetDateTime, OffsetDateTime), IssueError> {
+    let date = |since_1970: Duration| {
+        let seconds = i64::try_from(since_1970.as_secs()).unwrap_or(i64::MAX);
+        OffsetDateTime::from_unix_timestamp(seconds).map_err(IssueError::new)
+    };
+    Ok((
+        date(now.saturating_sub(EARLIER))?,
+        date(now.saturating_add(life))?,
+    ))
+}
+
+pub(super) fn name(common: &str) -> DistinguishedName {
     let mut name = DistinguishedName::new();
     name.push(DnType::OrganizationName, "Tenure");
     name.push(DnType::CommonName, common);
@@ -224,7 +238,7 @@ fn private_key(bytes: &[u8; 32]) -> Option<KeyPair> {
     KeyPair::from_pkcs8_der_and_sign_algo(&der, &PKCS_ECDSA_P256_SHA256).ok()
 }
 
-fn alternatives(first: &str, hosts: &[String]) -> Result<Vec<SanType>, IssueError> {
+pub(super) fn alternatives(first: &str, hosts: &[String]) -> Result<Vec<SanType>, IssueError> {
     let one = |host: &str| {
         let host = host.trim_start_matches('[').trim_end_matches(']');
         match host.parse::<IpAddr>() {
@@ -352,11 +366,11 @@ impl Renewed {
         role: Role,
         hosts: Vec<String>,
     ) -> Result<Self, IssueError> {
-        let (authority, by) = authorities.now();
+        let (made, (authority, by)) = (clock::since_1970(), authorities.now());
         let first = Newest {
-            made: clock::since_1970(),
+            made,
             by,
-            pair: Arc::new(authority.issue(role, &hosts)?),
+            pair: Arc::new(authority.issue(role, &hosts, made)?),
         };
         Ok(Self {
             newest: Mutex::new(first),
@@ -368,11 +382,16 @@ impl Renewed {
 
     /// The current certificate.
     pub(super) fn now(&self) -> Arc<CertifiedKey> {
+        self.at(clock::since_1970())
+    }
+
+    /// The certificate for this time since 1970.
+    pub(super) fn at(&self, made: Duration) -> Arc<CertifiedKey> {
         let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
-        let (made, (authority, by)) = (clock::since_1970(), self.authorities.now());
+        let (authority, by) = self.authorities.now();
         // The difference also matters if the clock was set back.
         if made.abs_diff(newest.made) > EARLIER || by != newest.by {
-            match authority.issue(self.role, &self.hosts) {
+            match authority.issue(self.role, &self.hosts, made) {
                 Ok(pair) => {
                     let pair = Arc::new(pair);
                     *newest = Newest { made, by, pair };

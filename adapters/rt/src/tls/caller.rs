@@ -1,6 +1,7 @@
 //! The identity of the other end of a connection.
 
 use super::authority::Authorities;
+use super::enrolled::hash_of;
 use super::given::Given;
 use super::trust::{Believed, Role, role_of};
 use crate::select;
@@ -8,7 +9,7 @@ use rustls::pki_types::CertificateDer;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use tenure_core::config::{Principal, check_user};
+use tenure_core::config::{KeyHash, Principal, check_user};
 
 /// The identity that a client has proved.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -24,6 +25,8 @@ pub enum User {
     /// The owner of a certificate from an authority that the operator trusts. This is `cert:` and
     /// the name in the certificate.
     Certified(&'static str),
+    /// The owner of a certificate that counts as the API key with this hash.
+    Enrolled(KeyHash),
     /// The owner of a certificate that is not valid, with the reason.
     Refused(Arc<str>),
 }
@@ -37,6 +40,7 @@ impl User {
             Self::Server => Principal::Server,
             Self::Root => Principal::Root,
             Self::Certified(name) => Principal::Certificate(name),
+            Self::Enrolled(hash) => Principal::Key(*hash),
         }
     }
 }
@@ -75,6 +79,9 @@ impl Judge {
     /// revocation are checked again. Otherwise a client with short-lived certificates would lose its
     /// locks with the next change of either.
     fn user(&self, chain: &[CertificateDer<'_>], at: Duration) -> User {
+        if let Some(hash) = chain.first().and_then(hash_of) {
+            return User::Enrolled(hash);
+        }
         match role_of(&Believed::Own(self.authorities.clone()), chain) {
             Some(Role::Root) => User::Root,
             Some(Role::Server) => User::Server,

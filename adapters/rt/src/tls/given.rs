@@ -38,12 +38,13 @@ pub enum GivenError {
     NoList,
 }
 
-/// All certificates that the operator provides. Each port has a clone.
+/// All certificates and further host names that the operator provides. Each port has a clone.
 #[derive(Clone, Debug, Default)]
 pub struct Given(Arc<RwLock<Known>>);
 
 #[derive(Debug, Default)]
 struct Known {
+    names: Vec<String>,
     pair: Option<Arc<CertifiedKey>>,
     authorities: Vec<CertificateDer<'static>>,
     revoked: Vec<CertRevocationList<'static>>,
@@ -52,6 +53,19 @@ struct Known {
 }
 
 impl Given {
+    /// Begins without certificates. Clients reach the server by these `names` too, besides the hosts
+    /// of its own addresses.
+    pub fn with_names(names: Vec<String>) -> Self {
+        let given = Self::default();
+        given.change(|known| known.names = names);
+        given
+    }
+
+    /// The further names of the server, such as that of a load balancer.
+    pub fn names(&self) -> Vec<String> {
+        self.read(|known| known.names.clone())
+    }
+
     /// Uses this certificate for new connections, unless the client asks for the cluster's own.
     /// Both files are PEM.
     ///
@@ -65,7 +79,8 @@ impl Given {
     }
 
     /// Trusts client certificates that these authorities signed, except those that are `revoked`.
-    /// Both files are PEM, and may be empty.
+    /// Both files are PEM, and may be empty. An authority counts until the operator removes it: the
+    /// dates of a trust anchor are not checked (RFC 5280, 6.1.1), so its end needs no announcement.
     ///
     /// # Errors
     ///
@@ -103,7 +118,8 @@ impl Given {
     }
 
     /// How long the server's certificate is still valid, if it is to be renewed by now: from the last
-    /// quarter of its validity on, and at most 30 days before its end.
+    /// quarter of its validity on, and at most 30 days before its end. With a fixed 30 days, a
+    /// certificate that a tool renews every few hours or days would always cause a warning.
     pub fn ends_soon(&self) -> Option<Duration> {
         let ends = self.ends()?;
         let begins = match self.checked_at(Duration::ZERO)? {

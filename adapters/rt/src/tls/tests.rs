@@ -8,7 +8,10 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use tenure_core::node::Secrets;
 
+mod dates;
+mod enrolled;
 mod given;
+mod groups;
 mod rotation;
 
 fn authority(byte: u8) -> Authorities {

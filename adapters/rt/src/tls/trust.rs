@@ -52,20 +52,20 @@ impl Believed {
 /// The role that an accepted authority certifies for the owner of a certificate. None if none of
 /// them signed the certificate.
 pub(super) fn role_of(believed: &Believed, chain: &[CertificateDer<'_>]) -> Option<Role> {
-    let (leaf, others) = chain.split_first()?;
+    let (chain, now) = (chain.split_first()?, UnixTime::now());
     [Role::Server, Role::Root]
         .into_iter()
-        .find(|role| check(believed, leaf, others, *role, KeyUsage::client_auth()).is_ok())
+        .find(|role| check(believed, chain, *role, KeyUsage::client_auth(), now).is_ok())
 }
 
 /// Checks that an accepted authority signed this certificate, for this role and use. The new
 /// authority may stand between them, if the old one signed it.
 fn check(
     believed: &Believed,
-    leaf: &CertificateDer<'_>,
-    others: &[CertificateDer<'_>],
+    (leaf, others): (&CertificateDer<'_>, &[CertificateDer<'_>]),
     role: Role,
     usage: KeyUsage,
+    now: UnixTime,
 ) -> Result<(), webpki::Error> {
     let anchors = others
         .iter()
@@ -81,7 +81,7 @@ fn check(
         leaf.verify_for_usage(algorithms, &anchors, others, time, usage, None, None)
             .map(drop)
     };
-    match check_at(UnixTime::now()) {
+    match check_at(now) {
         Err(webpki::Error::CertExpired { not_after, .. }) => check_at(not_after),
         Err(webpki::Error::CertNotValidYet { not_before, .. }) => check_at(not_before),
         checked => checked,
@@ -102,9 +102,15 @@ impl ServerCertVerifier for Servers {
         others: &[CertificateDer<'_>],
         _: &ServerName<'_>,
         _: &[u8],
-        _: UnixTime,
+        now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let checked = check(&self.0, leaf, others, Role::Server, KeyUsage::server_auth());
+        let checked = check(
+            &self.0,
+            (leaf, others),
+            Role::Server,
+            KeyUsage::server_auth(),
+            now,
+        );
         checked.map_err(|error| refused(&error))?;
         Ok(ServerCertVerified::assertion())
     }
@@ -171,6 +177,9 @@ impl ClientCertVerifier for Clients {
         self.callers == Callers::Servers
     }
 
+    /// Names no issuer, so a client sends whichever certificate it has (RFC 8446, 4.2.4). With a
+    /// list, Go, Java and browsers would hold back all others, and could not learn why those are
+    /// refused.
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         &[]
     }
@@ -179,15 +188,15 @@ impl ClientCertVerifier for Clients {
         &self,
         leaf: &CertificateDer<'_>,
         others: &[CertificateDer<'_>],
-        _: UnixTime,
+        now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         if self.callers == Callers::Servers {
             let checked = check(
                 &self.believed,
-                leaf,
-                others,
+                (leaf, others),
                 Role::Server,
                 KeyUsage::client_auth(),
+                now,
             );
             checked.map_err(|error| refused(&error))?;
         }

@@ -36,6 +36,25 @@ fn eight_lines_make_a_member_of_three() {
 }
 
 #[test]
+fn further_names_are_hosts_without_ports() {
+    let with = |names: &str| format!("names = [{names}]\n{THREE}");
+    let text = with(r#""locks.example.", "127.0.0.9""#);
+    let settings = Settings::parse(&text, Path::new("/etc/t.toml")).expect("it is right");
+    assert_eq!(settings.names, ["locks.example", "127.0.0.9"]);
+    for wrong in [
+        "a:7600",
+        "https://a",
+        "*.example",
+        "a ",
+        "",
+        "\u{e9}.example",
+    ] {
+        let message = error(&with(&format!("\"{wrong}\"")));
+        assert!(message.contains("`names`: "), "{message}");
+    }
+}
+
+#[test]
 fn a_typo_is_named_with_its_line() {
     let message = error(&THREE.replace("data =", "dat ="));
     assert!(

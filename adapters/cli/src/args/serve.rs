@@ -1,0 +1,89 @@
+//! The options of a server.
+
+use super::words::{duration, http};
+use crate::log::LogFormat;
+use clap::Args;
+use std::path::PathBuf;
+use std::time::Duration;
+use tenure_core::values::Address;
+use tenure_server::settings::host_name;
+
+/// The arguments of `serve`.
+#[derive(Debug, Args)]
+pub(crate) struct Serve {
+    /// Configuration file of this server.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config: Option<PathBuf>,
+    /// Run a development server: on loopback, without a configuration.
+    #[arg(long, conflicts_with = "config")]
+    pub(crate) dev: bool,
+    /// Use TLS, as on real addresses.
+    #[arg(long, requires = "dev")]
+    pub(crate) tls: bool,
+    /// Create a new cluster with this server as its first member.
+    #[arg(long, conflicts_with_all = ["dev", "join"])]
+    pub(crate) bootstrap: bool,
+    /// Address for HTTP clients, if there is no configuration file. Native clients use the next port, other servers the one after that.
+    #[arg(long, value_name = "HOST:PORT", conflicts_with_all = ["config", "dev"], requires = "data", value_parser = http)]
+    pub(crate) listen: Option<Address>,
+    /// Join a cluster: HTTP addresses of its members or of a load balancer. Once it has joined, a server that finds no
+    /// other member asks here for their addresses.
+    #[arg(
+        long,
+        value_name = "HOST:PORT,…",
+        value_delimiter = ',',
+        requires = "listen",
+        value_parser = http
+    )]
+    pub(crate) join: Vec<Address>,
+    /// Invitation that `tenure member invite` printed, or @FILE with it.
+    #[arg(
+        long,
+        value_name = "SECRET",
+        requires = "join",
+        conflicts_with = "token_file"
+    )]
+    pub(crate) invite: Option<String>,
+    /// File with the invitation that `tenure member invite` printed.
+    #[arg(long, value_name = "FILE", requires = "join")]
+    pub(crate) token_file: Option<PathBuf>,
+    /// Host by which others reach this server, if it differs from --listen: a name, or the outer address of a container or router.
+    #[arg(long, value_name = "HOST", requires = "listen")]
+    pub(crate) advertise: Option<String>,
+    /// Further hosts by which clients reach this server, such as a load balancer. Its certificate names them.
+    #[arg(long, value_name = "HOST,…", value_delimiter = ',', requires = "listen", value_parser = host_name)]
+    pub(crate) names: Vec<String>,
+    /// File with the token key, the same on every server. Default: the first server creates it in its data directory.
+    #[arg(long, value_name = "FILE", requires = "listen")]
+    pub(crate) token_key: Option<PathBuf>,
+    /// Number of development servers, each in its own process.
+    #[arg(long, value_name = "N", requires = "dev", default_value_t = 1,
+          value_parser = clap::value_parser!(u16).range(1..=9))]
+    pub(crate) servers: u16,
+    /// Data directory. Default with --dev: ./tenure-dev.
+    #[arg(long, value_name = "DIR", conflicts_with = "config")]
+    pub(crate) data: Option<PathBuf>,
+    /// Port for HTTP; native clients and other servers use the next two. Each further development server uses ports ten higher.
+    #[arg(long, requires = "dev", default_value_t = tenure_server::settings::DEV_PORT,
+          value_parser = clap::value_parser!(u16).range(1..=65_000))]
+    pub(crate) port: u16,
+    /// Run only this one of the development servers, to restart it after it was killed.
+    #[arg(long, value_name = "ID", requires = "dev")]
+    pub(crate) member: Option<u16>,
+    /// How often the files of certificates and of the token key are read [default: 10s]
+    #[arg(long, value_name = "TIME", value_parser = duration, hide = true)]
+    pub(crate) look_every: Option<Duration>,
+    /// Format of the log on standard error. `TENURE_LOG` sets the level: `warn`, `info`, `debug`.
+    #[arg(
+        long,
+        value_name = "FORMAT",
+        env = "TENURE_LOG_FORMAT",
+        value_enum,
+        ignore_case = true,
+        default_value_t
+    )]
+    pub(crate) log_format: LogFormat,
+    /// Stop when standard input ends, and print the leader on standard output.
+    #[arg(long, requires = "member", hide = true)]
+    pub(crate) attached: bool,
+}

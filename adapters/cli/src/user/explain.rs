@@ -1,0 +1,84 @@
+//! `explain --as`: whether the rights of a user allow a claim.
+//!
+//! The command reads the rules, and applies the function by which the servers decide. So the servers
+//! need no request in which one user acts as another.
+
+use crate::args::{Acquire, Output};
+use crate::config::text;
+use crate::exit::{Code, Exit};
+use crate::print;
+use crate::web::{self, Ask};
+use serde_json::{Value, json};
+use tenure_core::config::{Enforcement, Right, Rights, Rule, UserQuota, Verb};
+use tenure_core::ids::ZoneId;
+use tenure_core::machine::key::locks_named;
+use tenure_core::node::output::{DeniedTarget, Forbidden};
+use tenure_core::wire::codes;
+
+/// Stands for the zone of the claim: the list of users names zones, and has no numbers.
+const ZONE: ZoneId = ZoneId::new(0);
+
+pub(crate) async fn explain(user: &str, asked: &Acquire) -> Result<(), Exit> {
+    let (claim, zone) = (&asked.claim, &asked.service.zone);
+    let users = web::ask(&asked.service, &Ask::get("/v1/users")).await?;
+    let rights = rights_in(zone, &users).ok_or_else(|| {
+        let why = "the servers have rights that this version does not know: use their version";
+        Exit::new(Code::Refused, why)
+    })?;
+    let reach = rights.reach(user, Verb::Lock, Some(ZONE));
+    let own_mode = claim.and.iter().map(|part| &part.key);
+    let mut locks = claim.names.iter().chain(own_mode).chain(&claim.or);
+    let missing = locks.find(|lock| !reach.has(lock.as_bytes()));
+    let forbidden = missing.map(|lock| Forbidden {
+        user: user.to_owned(),
+        verb: Verb::Lock,
+        wish: DeniedTarget::Lock(lock.clone()),
+        zone: zone.clone(),
+    });
+    let (is_refused, detail) = match (forbidden, text(&users["rights"])) {
+        (None, _) => (false, format!("The rights of {user} allow the claim.")),
+        (Some(no), "on") => (true, no.to_string()),
+        (Some(no), mode) => (false, format!("Only rights={mode} allows the claim: {no}")),
+    };
+    match asked.print.output {
+        Output::Json => {
+            let would = if is_refused { "fail" } else { "allow" };
+            let code = is_refused.then_some(codes::FORBIDDEN.name);
+            print::line(&json!({ "would": would, "code": code, "detail": detail }).to_string())?;
+        }
+        Output::Table if is_refused => {}
+        Output::Table => print::line(&detail)?,
+    }
+    match is_refused {
+        true => Err(Exit::new(
+            Code::Refused,
+            format!("it would be refused: {detail}"),
+        )),
+        false => Ok(()),
+    }
+}
+
+/// The rules in the list of users that count in a zone.
+fn rights_in(zone: &str, users: &Value) -> Option<Rights> {
+    let mut rules = Vec::new();
+    for user in users["users"].as_array()? {
+        let rights = user["rights"].as_array()?.iter();
+        for right in rights.filter(|right| right["zone"] == "*" || right["zone"] == zone) {
+            let limit = |name: &str| serde_json::from_value(right[name].clone()).ok();
+            let right = Right {
+                verb: Verb::named(text(&right["verb"]))?,
+                locks: locks_named(text(&right["locks"])).ok()?,
+                zone: Some(ZONE),
+                quota: UserQuota {
+                    locks: limit("max_locks"),
+                    rate: limit("rate"),
+                },
+            };
+            let user = text(&user["user"]).to_owned();
+            rules.push(Rule { user, right });
+        }
+    }
+    // Only the log changes `Rights`, so this decodes them.
+    let rights = json!({ "enforcement": Enforcement::On, "rules": rules, "keys": [] });
+    serde_json::from_value(rights).ok()
+}
