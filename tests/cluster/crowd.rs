@@ -1,23 +1,34 @@
 //! Many clients at one server, and more than it can serve.
 
+use crate::tls::{Cluster, options, said};
+use std::io::Read as _;
+use std::net::TcpStream;
 use std::process::Command;
-use std::time::Instant;
+use std::time::{Duration, Instant};
+use tenure_client::Client;
+use tenure_rt::{block_on, descriptors, spawn};
 use tenure_tests::binary::tenure;
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE};
 use tenure_tests::native::Native;
+use tenure_tests::process::Process;
 
 /// The server needs 256 of the 356 descriptors itself. A quarter of the others is reserved for each
 /// protocol, and both share the other half.
 const ROOM: usize = 75;
 
+/// The program with a low limit of descriptors, which a server raises to the allowed maximum.
+fn with_few_descriptors() -> Command {
+    let few = "ulimit -Sn 64 && ulimit -Hn 356 && exec \"$0\" \"$@\"";
+    let mut command = Command::new("sh");
+    command.args(["-c", few]).arg(tenure());
+    command
+}
+
 #[test]
 fn a_crowd_of_clients_leaves_descriptors_for_everybody_else() {
     let mut members = Members::new(1);
-    // The server starts with a low limit and raises it to the allowed maximum.
-    let few = "ulimit -Sn 64 && ulimit -Hn 356 && exec \"$0\" \"$@\"";
-    let mut command = Command::new("sh");
-    let command = command.args(["-c", few]).arg(tenure());
+    let mut command = with_few_descriptors();
     let command = command.args(["serve", "--bootstrap", "--config"]);
     members.start_by(1, command.arg(members.config_file(1)));
     members.leader(PATIENCE);
@@ -38,6 +49,73 @@ fn a_crowd_of_clients_leaves_descriptors_for_everybody_else() {
     assert_eq!(granted.expect("it answers").status, 200);
     inside.pop();
     fill(&mut inside);
+}
+
+#[test]
+fn connections_that_begin_no_handshake_give_their_places_back() {
+    let mut cluster = Cluster::start(1);
+    cluster.servers.clear();
+    let mut command = with_few_descriptors();
+    let server = Process::start(
+        command
+            .args(cluster.command(1).get_args())
+            .env("TENURE_LOG", "info"),
+    );
+    let logs = |part: &str| server.line(PATIENCE, part, |line| line.contains(part).then_some(()));
+    logs("this server leads");
+    let mut idle = Vec::new();
+    for (port, full) in [
+        (1, "native clients is reached"),
+        (0, "HTTP clients is reached"),
+    ] {
+        let connect = |_| TcpStream::connect(("127.0.0.1", cluster.port + port));
+        idle.extend((0..=ROOM).map(connect));
+        logs(full);
+    }
+    let taken = cluster.operate(&["acquire", "a", "--patience", "20s"]);
+    assert!(taken.status.success(), "{}", said(&taken));
+    for stream in idle {
+        let mut stream = stream.expect("it listens");
+        stream
+            .set_read_timeout(Some(PATIENCE))
+            .expect("it is a socket");
+        assert_eq!(stream.read(&mut [0]).expect("the server closes it"), 0);
+    }
+    let listed = cluster.operate(&["user", "ls"]);
+    assert!(listed.status.success(), "{}", said(&listed));
+}
+
+#[test]
+fn a_thousand_handshakes_at_once_cause_no_election() {
+    const CLIENTS: usize = 1_000;
+    assert!(descriptors::raise() > 2 * CLIENTS, "raise `ulimit -Hn`");
+    let cluster = Cluster::start(3);
+    let key = cluster.api_key(&["user", "add", "ci", "--allow", "lock *"]);
+    let elections = || {
+        let logs = cluster.servers.iter().map(Process::output);
+        logs.map(|log| log.matches("this server leads").count())
+            .sum::<usize>()
+    };
+    let before = elections();
+    block_on(async {
+        let connect = |number: usize| {
+            let endpoint = cluster.endpoints().swap_remove(number % 3);
+            let options = options(vec![endpoint], &key).patience(Duration::from_secs(120));
+            let client = Client::connect(options).expect("it has an endpoint");
+            spawn(async move {
+                let taken = client.lock(&number.to_string()).forever().acquire().await;
+                taken.map(|guard| (guard.leave(), client))
+            })
+        };
+        let all: Vec<_> = (0..CLIENTS).map(connect).collect();
+        // The connections stay open until the last client has its lock.
+        let mut connected = Vec::new();
+        for one in all {
+            connected.push(one.await.expect("it ends").expect("it gets its lock"));
+        }
+    })
+    .expect("there is a runtime");
+    assert_eq!(elections(), before);
 }
 
 /// Clients that wait for a lock, and clients that follow its events. Each has an idle connection.

@@ -2,6 +2,7 @@
 //! removed under load.
 
 mod attached;
+mod certificates;
 mod crowd;
 mod cut;
 mod dev;
@@ -28,6 +29,9 @@ mod seats;
 mod secure;
 mod status;
 mod stop;
+mod tls;
 mod told;
 mod trace;
 mod unread;
+mod users;
+mod wrong_addresses;

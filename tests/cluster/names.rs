@@ -5,10 +5,11 @@ use crate::grow::{listed, votes};
 use crate::kill::same_digests;
 use std::fs;
 use std::net::SocketAddr;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tenure_client::{Client, Key, News, Options, SessionOptions};
 use tenure_rt::block_on;
 use tenure_tests::balancer::Balancer;
+use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE};
 
 /// A name that the resolver knows without a file or a server: the old notation of IP addresses, in
@@ -24,6 +25,23 @@ fn named(address: SocketAddr, how: usize) -> String {
         0 => format!("0x{a:x}.0x{b:x}.{c}.{d}:{port}"),
         1 => format!("{a}.{}:{port}", all & 0x00ff_ffff),
         _ => format!("{all}:{port}"),
+    }
+}
+
+/// Without TLS, a server refuses pages under names that a website could have pointed to it.
+#[test]
+fn a_browser_opens_a_server_only_by_its_names() {
+    let mut members = Members::new(1);
+    let config = format!("names = [\"locks.example\"]\n{}", members.listening(1));
+    fs::write(members.config_file(1), config).expect("there is room");
+    members.start_all();
+    for (host, status) in [("Locks.example:7600", 200), ("other.example:7600", 400)] {
+        let mut http = Http::connect(members.http(1), PATIENCE).expect("it listens");
+        let request =
+            format!("GET /v1/locks HTTP/1.1\r\nHost: {host}\r\nOrigin: http://{host}\r\n\r\n");
+        http.send(request.as_bytes()).expect("it listens");
+        let answer = http.hear(Instant::now() + PATIENCE).expect("it answers");
+        assert_eq!(answer.status, status, "{answer:?}");
     }
 }
 

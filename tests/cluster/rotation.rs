@@ -1,17 +1,15 @@
 //! The token key of three servers is replaced, while clients lock over the connections that they have
 //! from the beginning.
 
-use crate::dev::free_ports;
+use crate::tls::{Cluster, authority_of, said, text};
 use bytes::BytesMut;
 use serde_json::Value;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use tenure_rt::net::{Dialer, OnLoopback, Stream};
 use tenure_rt::tls::Connector;
-use tenure_tests::binary::tenure;
 use tenure_tests::members::{PATIENCE, wait_until};
 use tenure_tests::process::Process;
 
@@ -19,41 +17,7 @@ const SERVERS: u16 = 3;
 const TWO_KEYS: &str = "two token keys are accepted";
 const ONE_KEY: &str = "one token key is used";
 
-struct Cluster {
-    folder: tempfile::TempDir,
-    port: u16,
-    servers: Vec<Process>,
-}
-
 impl Cluster {
-    fn start() -> Self {
-        let mut cluster = Self {
-            folder: tempfile::tempdir().expect("there is room"),
-            port: free_ports(),
-            servers: Vec::new(),
-        };
-        cluster.done(&["token-key", &cluster.key()]);
-        cluster.servers = (1..=SERVERS).map(|member| cluster.serve(member)).collect();
-        let knows_a_leader = |line: &str| {
-            let is_it = line.contains("this server leads") || line.contains("this server follows");
-            is_it.then_some(())
-        };
-        for server in &cluster.servers {
-            server.line(PATIENCE, "a leader", knows_a_leader);
-        }
-        cluster
-    }
-
-    fn serve(&self, member: u16) -> Process {
-        let mut command = Command::new(tenure());
-        command.args(["serve", "--dev", "--tls", "--look-every", "50ms"]);
-        command.args(["--servers", &SERVERS.to_string()]);
-        command.args(["--member", &member.to_string()]);
-        command.args(["--port", &self.port.to_string(), "--data"]);
-        command.arg(self.folder.path()).env("TENURE_LOG", "info");
-        Process::start(&mut command)
-    }
-
     /// Starts the last server, and waits until it logs this.
     fn start_last(&mut self, says: &str) {
         let last = self.serve(SERVERS);
@@ -63,48 +27,6 @@ impl Cluster {
 
     fn kill_last(&mut self) {
         self.servers.pop().expect("it was started").kill();
-    }
-
-    fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
-    }
-
-    /// The file of the token key, which all servers read.
-    fn key(&self) -> String {
-        self.path("token.key").display().to_string()
-    }
-
-    fn tenure(&self, words: &[&str]) -> Command {
-        let native = (0..SERVERS).map(|before| self.port + 10 * before + 1);
-        let native: Vec<String> = native.map(|port| format!("127.0.0.1:{port}")).collect();
-        let mut command = Command::new(tenure());
-        command.args(words);
-        command.env("TENURE_ENDPOINTS", native.join(","));
-        command.env_remove("TENURE_API_KEY");
-        command
-    }
-
-    /// Runs a command without credentials, which must succeed.
-    fn done(&self, words: &[&str]) {
-        let output = self.tenure(words).output().expect("it runs");
-        assert!(output.status.success(), "{words:?}: {}", said(&output));
-    }
-
-    /// Runs a command as an operator with the token key in this folder.
-    fn operate_by(&self, root: &Path, words: &[&str]) -> Output {
-        let mut command = self.tenure(words);
-        command.arg("--root").arg(root).output().expect("it runs")
-    }
-
-    fn operate(&self, words: &[&str]) -> Output {
-        self.operate_by(self.folder.path(), words)
-    }
-
-    /// Runs a command that prints an API key.
-    fn api_key(&self, words: &[&str]) -> String {
-        let output = self.operate(words);
-        assert!(output.status.success(), "{}", said(&output));
-        text(&output.stdout).trim().to_owned()
     }
 
     /// Starts a command that holds a lock until [`Cluster::let_go`].
@@ -146,14 +68,6 @@ impl Cluster {
         let words = ["token-key", "--drop", &self.key()];
         wait_until(why, || said(&self.operate(&words)).contains(why));
     }
-}
-
-fn text(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).into_owned()
-}
-
-fn said(output: &Output) -> String {
-    text(&output.stdout) + &text(&output.stderr)
 }
 
 /// One client for each server. Each takes and releases a lock all the time, over its only connection.
@@ -222,9 +136,7 @@ async fn run(port: u16, work: &Work) {
         let api_key = work.api_key.lock().unwrap_or_else(PoisonError::into_inner);
         api_key.clone()
     };
-    let first = api_key();
-    let (_, authority) = first.rsplit_once('_').expect("it names an authority");
-    let connector = Connector::new(authority.parse().expect("it is one"), None);
+    let connector = Connector::new(authority_of(&api_key()), None);
     let dialer = Dialer::with(connector, OnLoopback::Tls);
     let connected = dialer.connect(([127, 0, 0, 1], port).into()).await;
     let mut stream = connected.expect("it listens");
@@ -269,7 +181,7 @@ async fn answer_to(stream: &mut Stream, what: &str, api_key: &str, header: &str)
 
 #[test]
 fn a_rotation_under_load_ends_no_connection_and_no_lock() {
-    let cluster = Cluster::start();
+    let cluster = Cluster::start(SERVERS);
     let leaked = cluster.path("leaked");
     std::fs::create_dir(&leaked).expect("there is room");
     std::fs::copy(cluster.key(), leaked.join("token.key")).expect("there is room");
@@ -302,7 +214,7 @@ fn a_rotation_under_load_ends_no_connection_and_no_lock() {
 
 #[test]
 fn a_server_that_missed_a_rotation_says_what_to_do() {
-    let mut cluster = Cluster::start();
+    let mut cluster = Cluster::start(SERVERS);
     let key = cluster.key();
     let missed = std::fs::read(&key).expect("it is there");
     cluster.kill_last();

@@ -109,7 +109,10 @@ fn four_commands_make_a_secure_cluster_of_three_machines() {
             folder: tempfile::tempdir().expect("there is room"),
             servers: Vec::new(),
         };
-        hosts.serve(1, "tenure serve --bootstrap --listen HOST:7600 --data DIR");
+        hosts.serve(
+            1,
+            "tenure serve --bootstrap --listen HOST:7600 --data DIR --names locks.example",
+        );
         let next = hosts.servers[0].line(PATIENCE, "what comes next", |line| {
             let next = line.split_once("new cluster, TLS on. Next: tenure ")?.1;
             next.contains("member invite --count 2 --root ")
@@ -118,20 +121,75 @@ fn four_commands_make_a_secure_cluster_of_three_machines() {
         let invited = hosts.run(1, binary::tenure(), &next);
         let joins = text(&invited.stdout);
         assert_eq!(joins.lines().count(), 2, "{joins}{}", text(&invited.stderr));
-        for (host, join) in (2..).zip(joins.lines()) {
-            hosts.serve(host, join);
-        }
-        hosts.until(1, "member ls", |list| list.matches(" voter ").count() == 3);
+        two_servers_join(&mut hosts, &joins);
 
         // The client is on another machine, and none of its messages is readable on the network.
         let done = hosts.tenure(CLIENT, "lock deploy/prod -- echo deployed");
         assert_eq!(text(&done.stdout), "deployed\n", "{}", text(&done.stderr));
         let key = a_user_has_its_rights_and_no_more(&hosts);
+        a_user_has_its_rights_over_http(&hosts, &key);
         secrets::are_told_to_nobody_else(&hosts, &joins, &key);
         an_api_key_that_ends_soon_is_announced(&hosts);
         strangers_hear_how_to_ask_and_nothing_more(&hosts);
         the_others_go_on_without_the_leader(&hosts);
+        let advice = text(&hosts.tenure(CLIENT, "member remove 3").stderr);
+        assert!(advice.contains("server 3 knew the token key"), "{advice}");
     });
+}
+
+/// One runs the printed line, but with its invitation in a file. The other listens as in a container.
+fn two_servers_join(hosts: &mut Hosts, joins: &str) {
+    let (second, third) = joins.trim_end().split_once('\n').expect("there are two");
+    let invitation = second.split(' ').find(|word| word.starts_with("tnr_"));
+    let invitation = invitation.expect("it has one");
+    let file = hosts.folder.path().join("invitation");
+    std::fs::write(&file, format!("{invitation}\n")).expect("there is room");
+    hosts.serve(
+        2,
+        &second.replace(invitation, &format!("@{}", file.display())),
+    );
+    hosts.serve(
+        3,
+        &third.replace("HOST:7600", "0.0.0.0:7600 --advertise HOST"),
+    );
+    let list = hosts.until(1, "member ls", |list| list.matches(" voter ").count() == 3);
+    let advertised = format!("{}:7602", Network::remote_address(3));
+    assert!(list.contains(&advertised), "{list}");
+}
+
+/// curl, and the requests of the dashboard, at the server that advertises its address.
+fn a_user_has_its_rights_over_http(hosts: &Hosts, key: &str) {
+    let authority = hosts.folder.path().join("home/.config/tenure/ca.crt");
+    let origin = format!("https://{}:7600", Network::remote_address(3));
+    let curl = |words: &str, path: &str| {
+        let proof = format!("--cacert {} --oauth2-bearer {key}", authority.display());
+        let page = format!("-H Origin:{origin} -H Sec-Fetch-Site:same-origin");
+        let words = format!("-sS {proof} {page} {words} {origin}{path}");
+        let output = hosts.run(CLIENT, Path::new("curl"), &words);
+        text(&output.stdout) + &text(&output.stderr)
+    };
+    hosts.until(CLIENT, "acquire billing/hidden --ttl 1h", |_| true);
+    let stream = "-m 1 -H Accept:text/event-stream";
+    for (words, path, has) in [
+        ("-X POST", "/v1/locks/deploy%2Fweb?ttl=1h", "\"token\":"),
+        ("-X POST", "/v1/locks/billing%2F7", "user ci may not lock"),
+        ("-X GET", "/ui", "<html"),
+        ("-X GET", "/v1/me", "\"locks\":\"deploy/*\""),
+        ("-X GET", "/v1/locks?limit=100", "deploy/web"),
+        ("-X GET", "/v1/locks/deploy%2Fweb", "\"holders\":[{"),
+        ("-X GET", "/v1/events?since=0&limit=100", "deploy/web"),
+        ("-X GET", "/v1/tickets?limit=1000", "\"tickets\":[]"),
+        ("-X GET", "/v1/sessions?limit=100", "\"sessions\":["),
+        (stream, "/v1/events?since=0&heartbeat=true", "deploy/web"),
+        ("-X GET", "/v1/servers", "\"forbidden\""),
+        ("-X GET", "/v1/config", "\"forbidden\""),
+    ] {
+        wait_until(&format!("{path} has {has}"), || {
+            let answer = curl(words, path);
+            assert!(!answer.contains("hidden"), "{path}: {answer}");
+            answer.contains(has)
+        });
+    }
 }
 
 /// An admin logs in from another machine, and works from there with what that stores. Returns the API
@@ -231,7 +289,7 @@ fn a_user_has_its_rights_and_no_more(hosts: &Hosts) -> String {
     for port in ["7601", "7600"] {
         let at = format!("{}:{port}", Network::remote_address(1));
         let kind = if port == "7600" { "--http" } else { "--native" };
-        let brief = ["--clients", "1", "--seconds", "60", "--warm-up", "0"];
+        let brief = ["--clients", "1", "--seconds", "600", "--warm-up", "0"];
         let refused = as_ci(&[&["bench", kind, "--endpoints", &at], &brief[..]].concat());
         let refused = text(&refused.stderr);
         assert!(refused.contains("user ci may not lock"), "{refused}");
@@ -258,6 +316,9 @@ fn strangers_hear_how_to_ask_and_nothing_more(hosts: &Hosts) {
     std::fs::write(&file, authority).expect("there is room");
     let known = format!("-s --cacert {} https://{at}", file.display());
     assert_eq!(curl(&format!("{known}/healthz")), "{\"status\":\"ok\"}\n");
+    let (first, trust) = (Network::remote_address(1), file.display());
+    let balanced = format!("-s --cacert {trust} --connect-to ::{first}:7600 https://locks.example");
+    assert!(curl(&format!("{balanced}/v1/me")).contains("`tenure login`"));
     for path in [
         "/v1/locks",
         "/v1/config",

@@ -2,7 +2,7 @@
 //! copy.
 
 use rustix::process::Signal;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::net::{IpAddr, SocketAddr};
@@ -10,14 +10,10 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
 use tenure_tests::binary::{tenure, tests};
+use tenure_tests::full_log;
 use tenure_tests::http::{Http, Response};
 use tenure_tests::members::{PATIENCE, wait_until};
 use tenure_tests::process::Process;
-
-/// The number of connections that fill the log.
-const CLIENTS: usize = 64;
-/// The longest time until the log is large enough for a snapshot.
-const FILLED_WITHIN: Duration = Duration::from_secs(300);
 
 /// A copy of a stored data directory, and the answers from the time when it was written.
 pub(crate) struct Store {
@@ -174,26 +170,9 @@ impl Server {
         self.say(word("method"), word("target"), &headers, word("body"))
     }
 
-    /// Sends claims of the largest size, none of which is granted, until `is_so` holds.
+    /// Fills the log until `is_so` holds.
     pub(crate) fn fill_log(&self, is_so: impl Fn() -> bool) {
-        let pair = json!({"type": "string", "value": "x".repeat(4000)});
-        let pairs = json!({"a": pair, "b": pair, "c": pair, "d": pair});
-        let body = json!({"all": [{"lock": "static"}, {"key_values": pairs}]}).to_string();
-        let json = [("Content-Type", "application/json")];
-        let connect = || Http::connect(self.address, PATIENCE).expect("it listens");
-        let mut clients: Vec<Http> = (0..CLIENTS).map(|_| connect()).collect();
-        let until = Instant::now() + FILLED_WITHIN;
-        while !is_so() {
-            assert!(Instant::now() < until, "no snapshot was made");
-            for client in &mut clients {
-                let said = client.say("POST", "/v1/locks", &json, &body);
-                said.expect("it listens");
-            }
-            for client in &mut clients {
-                let answer = client.hear(until).expect("it answers");
-                assert_eq!(answer.status, 423, "{answer:?}");
-            }
-        }
+        full_log::fill(self.address, "static", is_so);
     }
 
     fn say(&self, method: &str, target: &str, headers: &[(&str, &str)], body: &str) -> Response {

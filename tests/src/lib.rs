@@ -4,6 +4,7 @@
 pub mod balancer;
 pub mod binary;
 pub mod files;
+pub mod full_log;
 pub mod http;
 pub mod loopback;
 pub mod members;

@@ -4,6 +4,9 @@ use super::{CLIENT, Hosts, text};
 use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
+use tenure_tests::full_log;
+use tenure_tests::http::Http;
+use tenure_tests::members::{Members, PATIENCE};
 use tenure_tests::network::Network;
 
 /// All that a user with `read *` in all zones may ask.
@@ -113,6 +116,59 @@ pub(super) fn are_told_to_nobody_else(hosts: &Hosts, invitations: &str, key_of_c
         );
     }
     are_in_no_file(hosts, &secrets);
+}
+
+#[test]
+fn a_snapshot_holds_no_secret() {
+    let mut members = Members::new(1);
+    members.start_all();
+    let mut http = Http::connect(members.http(1), PATIENCE).expect("it listens");
+    let mut given = |path: &str, headers: &[(&str, &str)], field: &str| {
+        let answer = http
+            .ask("POST", path, headers, PATIENCE)
+            .expect("it answers")
+            .json();
+        let given = answer[field].as_str().map(str::to_owned);
+        given.unwrap_or_else(|| panic!("{path}: {answer}"))
+    };
+    let mut secrets = Secrets::default();
+    let key = given("/v1/users?user=releaser&right=admin", &[], "api_key");
+    secrets.add("an API key", key.split('_').nth(1).expect("it is a key"));
+    let invitation = given("/v1/members:invite", &[], "secret");
+    secrets.add(
+        "an invitation",
+        invitation.split('_').nth(1).unwrap_or(&invitation),
+    );
+    // The state also has the answers to requests that a client may repeat.
+    let proof = format!("Bearer {key}");
+    let user = ("Authorization", proof.as_str());
+    let keyed = |key| [user, ("Idempotency-Key", key)];
+    secrets.add(
+        "a token",
+        &given("/v1/locks/kept-lock?ttl=1h", &keyed("1"), "token"),
+    );
+    let session = given("/v1/sessions?ttl=1h", &keyed("2"), "secret");
+    secrets.add("a session's secret", &session);
+    let token = given(
+        "/v1/locks/other?seq=1",
+        &[user, ("Lock-Session", &session)],
+        "token",
+    );
+    secrets.add("a token in a session", &token);
+    let token_key = fs::read_to_string(members.path().join("token.key")).expect("it is there");
+    secrets.add("the token key", &token_key);
+
+    let snapshots = || {
+        let mut files = Vec::new();
+        all_files(&members.data(1).join("snap"), &mut files);
+        files
+    };
+    full_log::fill(members.http(1), "kept-lock", || !snapshots().is_empty());
+    let snapshot = fs::read(&snapshots()[0]).expect("it is there");
+    let public = ["kept-lock", "releaser"];
+    let names = Secrets(public.map(|name| (name.into(), name.into())).into());
+    assert_eq!(names.find(&snapshot), public, "the search reads the state");
+    assert_eq!(secrets.find(&snapshot), [""; 0]);
 }
 
 /// Looks for the secrets in the data directories. Only the token key has a file there.

@@ -1,0 +1,406 @@
+//! Users and their rights, through the command line and the clients, at servers with TLS.
+
+use crate::tls::{Cluster, authority_of, options, said, text};
+use serde_json::Value;
+use std::os::unix::fs::PermissionsExt as _;
+use std::process::{Command, Output};
+use std::time::Duration;
+use tenure_client::{Client, Options, codes};
+use tenure_rt::block_on;
+use tenure_rt::net::{Dialer, OnLoopback};
+use tenure_rt::tls::Connector;
+use tenure_service::{Claim, Error, Key, LockService as _, Native};
+use tenure_tests::binary::tenure;
+use tenure_tests::files::{Access, Files, Refused};
+use tenure_tests::members::{PATIENCE, wait_until};
+
+impl Cluster {
+    /// Runs a command as an operator, which must succeed. Returns its output.
+    fn change(&self, words: &[&str]) -> String {
+        let output = self.operate(words);
+        assert!(output.status.success(), "{words:?}: {}", said(&output));
+        text(&output.stdout)
+    }
+
+    fn run_as(&self, api_key: &str, words: &[&str]) -> Output {
+        let mut command = self.tenure(words);
+        command
+            .env("TENURE_API_KEY", api_key)
+            .output()
+            .expect("it runs")
+    }
+
+    /// Lets a shell run the command in a refusal, as an admin who pastes it.
+    fn follow(&self, refusal: &str, admin: &str) {
+        let (_, advice) = refusal
+            .split_once("an admin can allow it: ")
+            .expect(refusal);
+        let advice = advice.trim_end().trim_end_matches(" (forbidden)");
+        let script = format!("tenure() {{ \"$0\" \"$@\"; }}; {advice}");
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &script]).arg(tenure());
+        shell.env("TENURE_ENDPOINTS", self.endpoints().join(","));
+        let output = shell
+            .env("TENURE_API_KEY", admin)
+            .output()
+            .expect("it runs");
+        assert!(output.status.success(), "{advice}: {}", said(&output));
+    }
+}
+
+#[track_caller]
+fn assert_done(output: &Output) {
+    assert!(output.status.success(), "{}", said(output));
+}
+
+#[track_caller]
+fn assert_refused(output: &Output, why: &str) {
+    assert!(
+        !output.status.success() && said(output).contains(why),
+        "{output:?}"
+    );
+}
+
+#[test]
+fn the_command_in_a_refusal_allows_the_request() {
+    let cluster = Cluster::start(1);
+    let admin = cluster.api_key(&["user", "add", "ann", "--admin"]);
+    let key = cluster.api_key(&["user", "add", "ci job"]);
+    cluster.change(&["zone", "prod", "locks=10"]);
+    let requests: [&[&str]; 8] = [
+        &["acquire", "billing/7"],
+        &["acquire", "billing/7", "--zone", "prod"],
+        &["acquire", "ann's $file"],
+        &["acquire", "{env=\"prod\", shard=5u8}"],
+        &["acquire", "stars/*"],
+        &["show", "other"],
+        &["config", "show"],
+        &["zone", "prod", "locks=20"],
+    ];
+    for words in requests {
+        let refused = cluster.run_as(&key, words);
+        assert_refused(&refused, "(forbidden)");
+        // The command allows the lock that was refused, and no other.
+        assert_refused(
+            &cluster.run_as(&key, &["acquire", "stars/1"]),
+            "(forbidden)",
+        );
+        cluster.follow(&text(&refused.stderr), &admin);
+        assert_done(&cluster.run_as(&key, words));
+    }
+}
+
+#[test]
+fn rights_limits_and_api_keys_change_by_commands() {
+    let cluster = Cluster::start(1);
+    let old = cluster.api_key(&["user", "add", "ci"]);
+    let take = |key: &str, lock: &str| {
+        cluster.run_as(key, &["acquire", lock, "--ttl", "1h", "--patience", "2s"])
+    };
+    let allow =
+        |limits: &[&str]| cluster.change(&[&["user", "allow", "ci", "lock a/*"], limits].concat());
+    allow(&["--max-locks", "1"]);
+    assert_done(&take(&old, "a/1"));
+    assert_refused(&take(&old, "a/2"), "(quota)");
+    allow(&["--rate", "2"]);
+    let listed = cluster.change(&["user", "ls"]);
+    assert!(
+        listed.contains("lock a/* (at most 1 locks, 2/s)"),
+        "{listed}"
+    );
+    allow(&["--max-locks", "none"]);
+    assert_done(&take(&old, "a/2"));
+    // Tenure's clients wait and repeat such a request, and curl shows the refusal.
+    let locks = format!("https://127.0.0.1:{}/v1/locks/a/fast/[1-20]", cluster.port);
+    let mut curl = Command::new("curl");
+    curl.args([
+        "-sk",
+        "--noproxy",
+        "*",
+        "-X",
+        "POST",
+        "--oauth2-bearer",
+        &old,
+        &locks,
+    ]);
+    let answers = said(&curl.output().expect("it runs"));
+    assert!(
+        answers.contains("ci may start 2 changes a second"),
+        "{answers}"
+    );
+    allow(&["--rate", "none"]);
+
+    let second = cluster.api_key(&["user", "key", "ci"]);
+    assert_done(&take(&old, "a/3"));
+    assert_done(&take(&second, "a/4"));
+    let only = cluster.api_key(&["user", "key", "ci", "--only"]);
+    assert_refused(&take(&old, "a/5"), "unknown API key");
+    assert_refused(&take(&second, "a/5"), "unknown API key");
+    assert_done(&take(&only, "a/5"));
+    cluster.change(&["user", "disallow", "ci", "lock a/*"]);
+    assert_refused(&take(&only, "a/6"), "user ci may not lock a/6");
+}
+
+#[test]
+fn explain_says_of_a_user_what_the_servers_tell_that_user() {
+    let cluster = Cluster::start(1);
+    cluster.change(&["zone", "prod", "locks=10"]);
+    let key = cluster.api_key(&["user", "add", "ci", "--allow", "lock deploy/*"]);
+    cluster.change(&["user", "allow", "c*", "lock build", "--zone", "*"]);
+    cluster.change(&[
+        "user",
+        "allow",
+        "*",
+        "lock cache/*",
+        "--zone",
+        "prod",
+        "--max-locks",
+        "3",
+    ]);
+    cluster.change(&["user", "allow", "ci", "read billing/*"]);
+    let explain = |claim: &str, user: Option<&str>| {
+        let words: Vec<&str> = ["explain"].into_iter().chain(claim.split(' ')).collect();
+        match user {
+            Some(user) => cluster.operate(&[&words[..], &["--as", user]].concat()),
+            None => cluster.run_as(&key, &words),
+        }
+    };
+    for (claim, is_allowed) in [
+        ("deploy/prod build", true),
+        ("build cache/1 --zone prod", true),
+        ("deploy/prod --zone prod", false),
+        ("cache/1", false),
+        ("billing/7", false),
+        ("build --and shared:billing/7", false),
+        ("build --or billing/7", false),
+    ] {
+        let (told, explained) = (explain(claim, None), explain(claim, Some("ci")));
+        assert_eq!(
+            told.status.success(),
+            is_allowed,
+            "{claim}: {}",
+            said(&told)
+        );
+        assert_eq!(
+            explained.status.code(),
+            told.status.code(),
+            "{claim}: {}",
+            said(&explained)
+        );
+        let why = text(&told.stderr)
+            .replace("tenure: ", "")
+            .replace(" (forbidden)", "");
+        assert!(
+            text(&explained.stderr).ends_with(&why),
+            "{claim}: {}",
+            said(&explained)
+        );
+    }
+    // A right with limits does not pass to the users of a service.
+    assert_done(&explain("deploy/prod", Some("ci+alice")));
+    assert_refused(&explain("cache/1 --zone prod", Some("ci+alice")), "'ci+*'");
+    let json = explain("billing/7 -o json", Some("ci")).stdout;
+    let json: Value = serde_json::from_slice(&json).expect("it is JSON");
+    assert_eq!([&json["would"], &json["code"]], ["fail", "forbidden"]);
+    assert_refused(&explain("build --as ann", None), "what all zones share");
+    cluster.change(&["config", "set", "rights=warn"]);
+    let warned = explain("billing/7", Some("ci"));
+    assert!(
+        warned.status.success() && said(&warned).contains("rights=warn"),
+        "{warned:?}"
+    );
+}
+
+#[test]
+fn a_certificate_of_a_user_counts_as_its_api_key() {
+    let cluster = Cluster::start(1);
+    let [first, second, none] =
+        ["first", "second", "none"].map(|name| cluster.path(name).display().to_string());
+    let curl = |file: &str, lock: &str| {
+        let url = format!("https://127.0.0.1:{}/v1/locks/{lock}", cluster.port);
+        let mut curl = Command::new("curl");
+        curl.args([
+            "-sS",
+            "--noproxy",
+            "*",
+            "--cert",
+            file,
+            "--cacert",
+            file,
+            "-X",
+            "POST",
+            &url,
+        ]);
+        said(&curl.output().expect("it runs"))
+    };
+    let assert_says = |answer: String, part: &str| assert!(answer.contains(part), "{answer}");
+    cluster.change(&[
+        "user",
+        "add",
+        "web",
+        "--allow",
+        "lock cart/*",
+        "--cert",
+        &first,
+    ]);
+    let mode = std::fs::metadata(&first)
+        .expect("it is there")
+        .permissions()
+        .mode();
+    assert_eq!(mode & 0o777, 0o600);
+    assert_says(curl(&first, "cart/1"), "\"token\":");
+    assert_says(curl(&first, "billing/7"), "user web may not lock billing/7");
+    assert!(!cluster.change(&["user", "ls"]).contains("(old)"));
+
+    let other = cluster.api_key(&["user", "add", "other"]);
+    let pem = std::fs::read(&first).expect("it is there");
+    let connector = Connector::certified(authority_of(&other), &pem, &pem).expect("they match");
+    let native = Options::new(cluster.endpoints()).dialer(Dialer::with(connector, OnLoopback::Tls));
+    let taken = block_on(async {
+        Client::connect(native)?
+            .lock("cart/2")
+            .acquire()
+            .await
+            .map(drop)
+    });
+    taken.expect("there is a runtime").expect("it is free");
+
+    // A command that fails changes no file and no key.
+    assert_refused(
+        &cluster.operate(&["user", "key", "web", "--only", "--cert", &first]),
+        "exists",
+    );
+    assert_refused(
+        &cluster.operate(&["user", "key", "unknown", "--cert", &none]),
+        "no user",
+    );
+    assert!(!cluster.path("none").exists());
+    assert_says(curl(&first, "cart/3"), "\"token\":");
+
+    cluster.change(&["user", "key", "web", "--only", "--cert", &second]);
+    assert_says(curl(&first, "cart/4"), "unknown API key");
+    assert_says(curl(&second, "cart/4"), "\"token\":");
+    cluster.change(&["user", "rm", "web"]);
+    assert_says(curl(&second, "cart/5"), "unknown API key");
+}
+
+#[test]
+fn an_operator_reads_the_configuration_without_a_majority() {
+    let mut cluster = Cluster::start(3);
+    let admin = cluster.api_key(&["user", "add", "ann", "--admin"]);
+    cluster.servers[0].line(PATIENCE, "the user", |line| {
+        line.contains("ann has a new").then_some(())
+    });
+    assert_eq!(cluster.operate(&["user", "ls"]).stderr, b"");
+    cluster.servers.truncate(1);
+    let brief = |words: &[&'static str]| [words, &["--patience", "1s"]].concat();
+    wait_until("the majority is lost", || {
+        !cluster
+            .run_as(&admin, &brief(&["user", "ls"]))
+            .status
+            .success()
+    });
+    for (words, shown) in [
+        (["user", "ls"], "ann"),
+        (["member", "ls"], " down "),
+        (["config", "show"], "members_min"),
+        (["config", "history"], "api_key"),
+    ] {
+        let output = cluster.operate(&brief(&words));
+        assert_done(&output);
+        assert!(text(&output.stdout).contains(shown), "{output:?}");
+        assert!(
+            text(&output.stderr).contains("may be outdated"),
+            "{output:?}"
+        );
+    }
+}
+
+#[test]
+fn each_user_of_a_service_has_the_limits() {
+    let cluster = Cluster::start(1);
+    let key = cluster.api_key(&["user", "add", "dfs"]);
+    cluster.change(&["user", "allow", "dfs+*", "lock home/*", "--max-locks", "1"]);
+    block_on(async {
+        let [alice, bob] = ["alice", "bob"].map(|user| {
+            let options = options(cluster.endpoints(), &key).on_behalf_of(user);
+            Client::connect(options).expect("it has endpoints")
+        });
+        let first = alice.lock("home/1").acquire().await.expect("it is free");
+        let refused = alice
+            .lock("home/2")
+            .acquire()
+            .await
+            .expect_err("she has one");
+        assert!(refused.is(codes::QUOTA), "{refused}");
+        let _second = bob.lock("home/2").acquire().await.expect("he has none");
+        let refused = bob
+            .lock("billing/7")
+            .acquire()
+            .await
+            .expect_err("dfs may not");
+        assert!(
+            refused.to_string().contains("user dfs+bob may not lock"),
+            "{refused}"
+        );
+        first.release().await.expect("it is hers");
+        let _third = alice.lock("home/3").acquire().await.expect("she has none");
+    })
+    .expect("there is a runtime");
+}
+
+/// The users of the file server have passes, and no API keys.
+#[test]
+fn only_the_file_server_reaches_the_locks_of_its_files() {
+    let cluster = Cluster::start(1);
+    let dfs = cluster.api_key(&["user", "add", "dfs", "--allow", "lock files/*"]);
+    let stranger = cluster.api_key(&["user", "add", "ci", "--allow", "lock deploy/*"]);
+    let connect = |options| Native::new(Client::connect(options).expect("it has endpoints"));
+    let refusal = |error| match error {
+        Error::Refused { code, .. } => code,
+        error => panic!("{error}"),
+    };
+    block_on(async {
+        let ttl = Duration::from_secs(600);
+        let files = Files::new(connect(options(cluster.endpoints(), &dfs)), ttl);
+        let pass = files
+            .open("ann", "plan", Access::Write, Duration::ZERO)
+            .await;
+        let pass = pass.expect("it is free");
+        assert_eq!(files.write("plan", pass, b"one").await, Ok(()));
+
+        let keyless = connect(options(cluster.endpoints(), &dfs).api_key(""));
+        let other = connect(options(cluster.endpoints(), &stranger));
+        for (locks, code) in [(&keyless, "unauthenticated"), (&other, "forbidden")] {
+            for lock in ["files/plan", "files/free"] {
+                let key = Key::from_path(lock).expect("it is short");
+                let taken = locks.acquire(Claim::of(key.clone())).await;
+                assert_eq!(taken.map(drop).map_err(refusal), Err(code.into()));
+                assert_eq!(
+                    locks.query(&key).await.map(drop).map_err(refusal),
+                    Err(code.into())
+                );
+            }
+        }
+        // Even its pass lets no user of the file server in.
+        let closed = Files::new(keyless, ttl).close("plan", pass).await;
+        assert!(
+            matches!(closed, Err(Refused::NoService(Error::Refused { .. }))),
+            "{closed:?}"
+        );
+        let fence = pass.fence.to_string();
+        let force = [
+            "force-unlock",
+            "files/plan",
+            "--fence",
+            &fence,
+            "--reason",
+            "mine",
+        ];
+        assert_refused(&cluster.run_as(&stranger, &force), "(forbidden)");
+
+        assert_eq!(files.read("plan", pass).await, Ok(b"one".to_vec()));
+        assert_eq!(files.close("plan", pass).await, Ok(false));
+    })
+    .expect("there is a runtime");
+}

@@ -1,0 +1,92 @@
+//! The first release stored the addresses of members without a check. A cluster with wrong ones
+//! starts, and `tenure member set` mends them.
+
+use serde_json::Value;
+use tenure_core::config::{Config, Member};
+use tenure_core::ids::{ClusterId, NodeId};
+use tenure_server::{Origin, Server, Settings};
+use tenure_tests::members::Members;
+
+const MEMBERS: [usize; 3] = [1, 2, 3];
+
+/// A member as an operator might have typed it. No server has a correct address for its peers.
+fn mistyped(members: &Members, member: usize) -> Member {
+    let (client, http) = (members.client(member), members.http(member));
+    let (client, http) = match member {
+        1 => (format!(" {client}"), format!("http://{http}/")),
+        2 => (client.ip().to_string(), String::new()),
+        _ => (format!("\"{client}\""), format!("{}:0", http.ip())),
+    };
+    Member {
+        node: NodeId::new(member as u64),
+        peer: format!("{} ", members.peer(member)),
+        client,
+        http,
+        ..Member::default()
+    }
+}
+
+/// Writes the data directory of a member with the library, since the program refuses such addresses.
+fn store(members: &Members, member: usize) {
+    let file = members.config_file(member);
+    std::fs::write(&file, members.listening(member)).expect("there is room");
+    let mut settings = Settings::load(&file).expect("it is valid");
+    let all = MEMBERS.map(|member| mistyped(members, member));
+    let config = Config::new(ClusterId([7; 16]), NodeId::new(member as u64), all.into());
+    settings.origin = Origin::Bootstrap(Some(Box::new(config.expect("it can be stored"))));
+    let own = &mut settings.member;
+    for address in [&mut own.peer, &mut own.client, &mut own.http] {
+        *address = format!("{}:0", members.peer(member).ip());
+    }
+    let started = tenure_rt::block_on(async { Server::start(&settings).await.map(drop) });
+    started.expect("there is a runtime").expect("it starts");
+}
+
+/// The addresses of all members in the shared configuration.
+fn addresses(members: &Members) -> Vec<[String; 3]> {
+    let listed = members.operate(&["ls"], &["-o", "json"]);
+    let listed: Value = serde_json::from_str(&listed).expect("it is JSON");
+    let listed = listed["members"].as_array().expect("they are listed");
+    let of = |member: &Value| {
+        ["peer", "client", "http"].map(|kind| member[kind].as_str().expect("it is text").to_owned())
+    };
+    listed.iter().map(of).collect()
+}
+
+#[test]
+fn wrong_addresses_that_are_stored_open_and_are_mended() {
+    let mut members = Members::new(3);
+    for member in MEMBERS {
+        store(&members, member);
+    }
+    members.start_all();
+    let wrong = MEMBERS.map(|member| mistyped(&members, member));
+    assert_eq!(
+        addresses(&members),
+        wrong.map(|it| [it.peer, it.client, it.http])
+    );
+
+    let right = MEMBERS.map(|it| [members.peer(it), members.client(it), members.http(it)]);
+    let right = right.map(|addresses| addresses.map(|address| address.to_string()));
+    for (member, addresses) in MEMBERS.iter().zip(&right) {
+        // One at a time, while the others are still wrong.
+        for (kind, address) in ["peer", "client", "http"].iter().zip(addresses) {
+            members.operate(
+                &["set"],
+                &[&member.to_string(), &format!("{kind}={address}")],
+            );
+        }
+    }
+    for member in MEMBERS {
+        members.kill(member);
+    }
+    members.start_all();
+    assert_eq!(addresses(&members), right);
+
+    // Without TLS the token key lets no client in, so there is no advice to replace it.
+    let removed = members.operated(&["remove"], &["3"]);
+    assert!(
+        removed.status.success() && removed.stderr.is_empty(),
+        "{removed:?}"
+    );
+}
