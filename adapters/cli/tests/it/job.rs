@@ -62,12 +62,10 @@ fn a_stopped_command_goes_on_in_the_background() {
     shell.press(&format!("bg; echo blue >{go}\n"));
     shell.wait_for("got blue");
     // The shell has the terminal, and the job has the lock.
-    shell.press("jobs\n");
+    shell.press("job=$(jobs -p); jobs\n");
     shell.wait_for("Running");
     assert_fails(&service.run(&["acquire", "job"]), 73, &["held"]);
-    shell.press(&format!(
-        "echo >{end}; wait $(jobs -p); echo ended with $?\n"
-    ));
+    shell.press(&format!("echo >{end}; wait $job; echo ended with $?\n"));
     shell.wait_for("ended with 7");
     assert_eq!(service.good(&["show", "job"]), "job   free\n");
 }
