@@ -12,6 +12,7 @@ mod args;
 mod bench;
 mod change;
 mod cluster;
+mod commands;
 mod config;
 mod doctor;
 mod ended;
@@ -40,8 +41,8 @@ mod way;
 mod web;
 mod write;
 
-use args::{Cli, Verb};
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _};
+use commands::{Cli, Verb, run};
 use exit::{Code, Exit};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -105,51 +106,6 @@ fn endpoints(words: &ArgMatches) -> Option<Vec<String>> {
 fn said_endpoints(words: &ArgMatches) -> Option<Vec<String>> {
     let said = last(words).try_get_many::<String>("endpoints").ok()?;
     Some(said.into_iter().flatten().cloned().collect())
-}
-
-fn run(verb: Verb) -> Result<ExitCode, Exit> {
-    match verb {
-        Verb::Serve(serve) => serve::run(&serve)?,
-        Verb::Bench(bench) => bench::run(&bench)?,
-        Verb::TokenKey(words) => wait(token_key::token_key(&words))?,
-        Verb::Lock(words) => return wait(lock::run(&words)).map(ExitCode::from),
-        Verb::Acquire(words) => wait(verbs::acquire(&words))?,
-        Verb::Explain(words) => wait(verbs::explain(&words))?,
-        Verb::Release(words) => wait(verbs::release(&words))?,
-        Verb::Renew(words) => wait(change::renew(&words))?,
-        Verb::Resize(words) => wait(change::resize(&words))?,
-        Verb::Cancel(words) => wait(change::cancel(&words))?,
-        Verb::Revoke(words) => wait(force::revoke(&words))?,
-        Verb::ForceUnlock(words) => wait(force::force_unlock(&words))?,
-        Verb::Kill(words) => wait(force::kill(&words))?,
-        Verb::Sessions(words) => wait(lists::sessions(&words))?,
-        Verb::Queue(words) => wait(lists::queue(&words))?,
-        Verb::Show(words) => wait(verbs::show(&words))?,
-        Verb::Ls(words) => wait(verbs::ls(&words))?,
-        Verb::Write(words) => wait(write::write(&words))?,
-        Verb::Gate(words) => wait(verify::gate(&words))?,
-        Verb::Verify(words) => wait(verify::verify(&words))?,
-        Verb::Observe(words) => wait(write::observe(&words))?,
-        Verb::History(words) => wait(history::history(&words))?,
-        Verb::Watch(words) => wait(history::watch(&words))?,
-        Verb::Top(words) => wait(top::top(&words))?,
-        Verb::Doctor(words) => wait(doctor::doctor(&words))?,
-        Verb::Completion(words) => manual::completion(&words)?,
-        Verb::Man(words) => manual::man(&words)?,
-        Verb::Config(words) => wait(config::config(&words))?,
-        Verb::Member(words) => wait(member::member(&words))?,
-        Verb::Login(words) => wait(login::login(&words))?,
-        Verb::Logout => login::logout()?,
-        Verb::User(words) => wait(user::user(&words))?,
-        Verb::Zone(words) => wait(config::zone(&words))?,
-    }
-    Ok(ExitCode::SUCCESS)
-}
-
-/// Runs a command that uses the service.
-fn wait<T>(verb: impl Future<Output = Result<T, Exit>>) -> Result<T, Exit> {
-    let ran = tenure_rt::block_on(verb);
-    ran.map_err(|error| Exit::new(Code::System, error))?
 }
 
 fn end(exit: &Exit) -> ExitCode {

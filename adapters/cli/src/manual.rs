@@ -1,6 +1,7 @@
 //! `completion` and `man`: shell completion and manual pages.
 
-use crate::args::{Cli, path};
+use crate::args::path;
+use crate::commands::Cli;
 use crate::exit::{Code, Exit};
 use crate::print::line;
 use clap::{Args, Command, CommandFactory as _};

@@ -5,7 +5,7 @@
 //!                  │  ^        │ ^                  │
 //!             routes  └────────┘ └── replies <──────┘  one batch a round of the host
 //! ```
-//! `routes.rs` has a row for each operation, `params.rs` the fields of each request, and
+//! `routes.rs` has a row for each operation, `params/rows.rs` one for each field, and
 //! `context.rs` what the handlers share. Modules import each other in one direction only.
 //!
 //! This code does not wait for the disk and takes no decisions. It turns each request into one

@@ -1,7 +1,7 @@
 //! The fields that each request accepts beside its address. All others are errors.
 //!
 //! `params/rows.rs` has a row for each field: its type, how it is read, and its description. So a
-//! request lists only the names of its fields.
+//! request lists only the names of its fields, by `requests!` beside its handler.
 
 use crate::fields::{Given, each};
 use crate::problem::Problem;
@@ -12,7 +12,7 @@ use axum::http::request::Parts;
 
 mod field;
 mod parts;
-mod rows;
+pub(crate) mod rows;
 mod values;
 
 pub(crate) use rows::described;
@@ -66,20 +66,26 @@ impl<F: Fields> Params for F {
     }
 }
 
+/// Defines a struct for the fields of each request, beside the handler that reads them.
 macro_rules! requests {
     ($($(#[$doc:meta])* $request:ident { $($field:ident),* })*) => {$(
         $(#[$doc])*
         #[derive(Default)]
         pub(crate) struct $request {
-            $(pub(crate) $field: Option<rows::$field>,)*
+            $(pub(crate) $field: Option<$crate::params::rows::$field>,)*
         }
 
-        impl Fields for $request {
-            const LIST: &'static [&'static str] = &[$(rows::$field.name()),*];
+        impl $crate::params::Fields for $request {
+            const LIST: &'static [&'static str] = &[$($crate::params::rows::$field.name()),*];
 
-            fn set(&mut self, name: &str, label: Label, value: Given<'_>) -> Set {
-                $(if name == rows::$field.name() {
-                    return Some(rows::$field.put(&mut self.$field, label, value));
+            fn set(
+                &mut self,
+                name: &str,
+                label: $crate::params::Label,
+                value: $crate::fields::Given<'_>,
+            ) -> $crate::params::Set {
+                $(if name == $crate::params::rows::$field.name() {
+                    return Some($crate::params::rows::$field.put(&mut self.$field, label, value));
                 })*
                 None
             }
@@ -87,55 +93,19 @@ macro_rules! requests {
     )*};
 }
 
+pub(crate) use requests;
+
+// The requests that several files read.
 requests! {
     /// A claim on pairs, or on several locks.
     Claim {
         key_values, all, any, prefix, selector, condition, overlap, holder, ttl, expires, wait, mode, permits, capacity,
         r#async, lock_delay, priority, tolerates, public_key, session, seq, done_through, reentrant
     }
-    /// A renewal or a conversion.
-    Renew { token, signature, session, seq, done_through, ttl, mode, permits, capacity, all, wait }
-    Release { token, signature, session, seq, done_through, all_entries }
-    Transfer { token, signature, session, seq, done_through, to }
-    Verify { token, session, fence, receipt }
-    /// Writes data on a lock.
-    Write { token, signature, session, seq, done_through, version, value, labels, taints }
-    Gate { fence, remove }
-    Resize { capacity }
-    Force { fence, reason, by, hard }
-    Revoke { fence, reason, by, after }
-    Inspect { stale }
-    Locks { prefix, selector, condition, tolerates, sort, limit, cursor, stale }
     Events { lock, prefix, selector, since, limit, wait, stale }
     EventStream { lock, prefix, selector, since, heartbeat }
-
-    Tickets { prefix, selector, limit, cursor, stale }
-    /// The position of a claim in its queue.
-    Place { stale, wait, position }
-    Cancel { session, seq, done_through }
-
-    OpenSession { ttl, identifier, threads }
-    Sessions { prefix, limit, cursor, stale }
-    ShowSession { session, cursor }
-    /// A client keeps its session alive, or closes it.
-    InSession { session }
-    Kill { reason, by, hard }
-
-    Policy { members_min, leader_location, rights, by }
-    Zone { locks, tickets, sessions, state, rate, by }
-    NewUser { user, right, zone, max_locks, rate, key_ttl, certificate, by }
-    NewKey { key_ttl, only, certificate, by }
-    Right { right, zone, max_locks, rate, by }
-    NewMember { role, peer, client, http, location, by }
-    /// The addresses and the location of a member.
-    Places { peer, client, http, location, by }
-    Role { role, by }
     /// A change that is fully described by its address.
     Change { by }
-    Invite { role, approve, invite_ttl, by }
-    Uninvite { secret, secret_hash, by }
-    Join { secret, id, peer, client, http, location }
-    TransferLeader { leader }
 }
 
 /// No fields.

@@ -2,7 +2,7 @@
 
 use crate::context::{Context, unexpected};
 use crate::document::ok;
-use crate::params::TransferLeader;
+use crate::params::requests;
 use crate::problem::{Answered, Problem};
 use axum::response::Response;
 use schemars::JsonSchema;
@@ -10,6 +10,10 @@ use serde::Serialize;
 use tenure_core::config::Config;
 use tenure_core::node::input::{Admin, Ask};
 use tenure_core::node::output::Reply;
+
+requests! {
+    TransferLeader { leader }
+}
 
 /// The servers of the cluster, as one of them knows them.
 #[derive(JsonSchema, Serialize)]

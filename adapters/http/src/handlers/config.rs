@@ -5,7 +5,7 @@ use crate::context::{Context, unexpected};
 use crate::document::{labelled, millis};
 use crate::handlers::users::{RightBody, RuleBody};
 use crate::keys::to_hex;
-use crate::params::{Inspect, Policy};
+use crate::params::requests;
 use crate::problem::{Answered, Problem};
 use axum::response::Response;
 use schemars::JsonSchema;
@@ -20,6 +20,10 @@ use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
 use tenure_core::time::ClusterTime;
 use tenure_core::values::Address;
+
+requests! {
+    Policy { members_min, leader_location, rights, by }
+}
 
 /// The configuration that all servers have in common.
 #[derive(JsonSchema, Serialize)]

@@ -2,7 +2,7 @@
 
 use crate::context::{Context, refused, unexpected};
 use crate::document::ok;
-use crate::params::{Force, Kill, Revoke};
+use crate::params::requests;
 use crate::problem::{Answered, Problem};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -14,6 +14,12 @@ use tenure_core::machine::key::Key;
 use tenure_core::node::input::{Ask, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::values::Span;
+
+requests! {
+    Force { fence, reason, by, hard }
+    Revoke { fence, reason, by, after }
+    Kill { reason, by, hard }
+}
 
 /// A lock that an operator took, or revoked.
 #[derive(JsonSchema, Serialize)]

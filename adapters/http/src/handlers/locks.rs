@@ -8,7 +8,7 @@ use crate::connected;
 use crate::context::{Context, PAGE_DEFAULT, refused, unexpected};
 use crate::cursor::LastLock;
 use crate::document::labelled;
-use crate::params::{Claim, ClaimOnOne, Inspect, Lives, Locks, Release, Renew};
+use crate::params::{Claim, ClaimOnOne, Lives, requests};
 use crate::problem::{Answered, Problem};
 use bytes::Bytes;
 use tenure_core::machine::answer::Answer;
@@ -19,6 +19,14 @@ use tenure_core::node::input::{Ask, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::query::Listing;
 use tenure_core::values::Span;
+
+requests! {
+    /// A renewal or a conversion.
+    Renew { token, signature, session, seq, done_through, ttl, mode, permits, capacity, all, wait }
+    Release { token, signature, session, seq, done_through, all_entries }
+    Inspect { stale }
+    Locks { prefix, selector, condition, tolerates, sort, limit, cursor, stale }
+}
 
 pub(crate) async fn acquire(context: Context, on_one: Box<ClaimOnOne>) -> Answered {
     let mut claim = on_one.0;

@@ -7,7 +7,7 @@ use crate::configure::{hash, marked};
 use crate::context::{Context, refused};
 use crate::document::{is_false, ok};
 use crate::keys::to_hex;
-use crate::params::{self, Invite, Join, NewMember, Places, ROLES, Uninvite};
+use crate::params::{self, ROLES, requests};
 use crate::problem::{Answered, Problem};
 use crate::secure::Secure;
 use axum::response::Response;
@@ -27,6 +27,16 @@ use tenure_core::node::output::Failure;
 use tenure_core::time::ClusterTime;
 use tenure_core::values::{self, Invitation, Span};
 use tenure_rt::tls::User;
+
+requests! {
+    NewMember { role, peer, client, http, location, by }
+    /// The addresses and the location of a member.
+    Places { peer, client, http, location, by }
+    ChangeRole { role, by }
+    Invite { role, approve, invite_ttl, by }
+    Uninvite { secret, secret_hash, by }
+    Join { secret, id, peer, client, http, location }
+}
 
 /// The default duration of an invitation.
 const INVITE_MS: u64 = 3_600_000;
@@ -85,7 +95,7 @@ pub(crate) async fn remove(context: Context, fields: Box<params::Change>) -> Ans
     change_one(context, fields.by, |node| Change::Remove { node }).await
 }
 
-pub(crate) async fn change_role(context: Context, fields: Box<params::Role>) -> Answered {
+pub(crate) async fn change_role(context: Context, fields: Box<ChangeRole>) -> Answered {
     let role = fields.role;
     let role = role.ok_or_else(|| Problem::missing("role", ROLES))?;
     change_one(context, fields.by, |node| Change::Role { node, role }).await

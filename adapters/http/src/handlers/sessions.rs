@@ -13,7 +13,7 @@ use crate::context::{Context, PAGE_DEFAULT, heard, refused, unexpected};
 use crate::cursor::Cursors;
 use crate::document::{labelled, ok};
 use crate::handlers::tickets::WaitingBody;
-use crate::params::{self, InSession, Lives, OpenSession, ShowSession};
+use crate::params::{Lives, requests};
 use crate::problem::{Answered, Problem};
 use bytes::Bytes;
 use schemars::JsonSchema;
@@ -27,6 +27,14 @@ use tenure_core::node::input::{Ask, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::query::{SessionContents, SessionPage, SessionQuery, SessionView};
 use tenure_core::token::{SessionText, Token, TokenText};
+
+requests! {
+    OpenSession { ttl, identifier, threads }
+    ListSessions { prefix, limit, cursor, stale }
+    ShowSession { session, cursor }
+    /// A client keeps its session alive, or closes it.
+    InSession { session }
+}
 
 /// A new session.
 #[derive(JsonSchema, Serialize)]
@@ -152,7 +160,7 @@ impl<'a> SessionsBody<'a> {
 }
 
 /// Lists the sessions.
-pub(crate) async fn list(context: Context, fields: Box<params::Sessions>) -> Answered {
+pub(crate) async fn list(context: Context, fields: Box<ListSessions>) -> Answered {
     let is_stale = fields.stale.unwrap_or_default();
     let cursors = context.cursors();
     let after = cursors.read(fields.cursor.as_deref(), SessionId::from_hex)?;

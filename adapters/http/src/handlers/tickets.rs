@@ -5,7 +5,7 @@ use crate::caller::has_number;
 use crate::context::{Context, PAGE_DEFAULT, refused, unexpected};
 use crate::cursor::Cursors;
 use crate::document::{labelled, ok};
-use crate::params::{Cancel, Place, Tickets};
+use crate::params::requests;
 use crate::problem::{Answered, Problem};
 use bytes::Bytes;
 use schemars::JsonSchema;
@@ -19,6 +19,13 @@ use tenure_core::node::input::{Ask, Query, Watch, Watched};
 use tenure_core::node::output::Reply;
 use tenure_core::query::{BlockedView, BlockerView, Claim, TicketPage, TicketQuery, WaitingView};
 use tenure_core::values::Span;
+
+requests! {
+    Tickets { prefix, selector, limit, cursor, stale }
+    /// The position of a claim in its queue.
+    Place { stale, wait, position }
+    Cancel { session, seq, done_through }
+}
 
 /// The position of a waiting claim.
 #[derive(JsonSchema, Serialize)]

@@ -6,7 +6,7 @@ use crate::credentials::KEY_PREFIX;
 use crate::document::{is_false, labelled, millis, ok};
 use crate::keyring::Keyring;
 use crate::keys::to_hex;
-use crate::params::{self, Change, Inspect, NewKey, NewUser};
+use crate::params::{Change, requests};
 use crate::problem::{Answered, Problem};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -22,6 +22,12 @@ use tenure_core::node::output::{Failure, Reply};
 use tenure_core::time::ClusterTime;
 use tenure_core::values::Span;
 use tenure_rt::tls::Enrolled;
+
+requests! {
+    NewUser { user, right, zone, max_locks, rate, key_ttl, certificate, by }
+    NewKey { key_ttl, only, certificate, by }
+    GivenRight { right, zone, max_locks, rate, by }
+}
 
 /// The default validity of an API key: a year.
 const KEY_MS: u64 = 365 * 24 * 3_600_000;
@@ -246,7 +252,7 @@ pub(crate) async fn remove(context: Context, fields: Box<Change>) -> Answered {
 }
 
 /// Gives a user a right. Limits that the request does not name stay as they are.
-pub(crate) async fn allow(context: Context, fields: Box<params::Right>) -> Answered {
+pub(crate) async fn allow(context: Context, fields: Box<GivenRight>) -> Answered {
     let user = context.name()?;
     let limits = [fields.max_locks, fields.rate];
     let allow = |shared: &Shared, right: Right| {
@@ -270,7 +276,7 @@ fn limited_as_before(shared: &Shared, user: &str, right: Right, named: Limits) -
     rule.right
 }
 
-pub(crate) async fn disallow(context: Context, fields: Box<params::Right>) -> Answered {
+pub(crate) async fn disallow(context: Context, fields: Box<GivenRight>) -> Answered {
     let user = context.name()?;
     let disallow = |_: &Shared, right: Right| config::Change::Disallow(Rule { user, right });
     change_right(context, fields, disallow).await
@@ -278,7 +284,7 @@ pub(crate) async fn disallow(context: Context, fields: Box<params::Right>) -> An
 
 async fn change_right(
     context: Context,
-    fields: Box<params::Right>,
+    fields: Box<GivenRight>,
     change: impl FnOnce(&Shared, Right) -> config::Change,
 ) -> Answered {
     let right = fields.right;

@@ -4,7 +4,7 @@
 use crate::answers::{self, gate_of};
 use crate::context::{Context, refused, unexpected};
 use crate::document::{ModeBody, ok};
-use crate::params::{Gate, Resize, Transfer, Verify, Write};
+use crate::params::requests;
 use crate::problem::{Answered, Problem};
 use crate::receipt::ReceiptSigner;
 use axum::http::header::IF_MATCH;
@@ -18,6 +18,15 @@ use tenure_core::machine::command;
 use tenure_core::node::input::{self, Ask, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::query::Verdict;
+
+requests! {
+    Transfer { token, signature, session, seq, done_through, to }
+    Verify { token, session, fence, receipt }
+    /// Writes data on a lock.
+    Write { token, signature, session, seq, done_through, version, value, labels, taints }
+    Gate { fence, remove }
+    Resize { capacity }
+}
 
 /// The number of permits of a lock.
 #[derive(JsonSchema, Serialize)]

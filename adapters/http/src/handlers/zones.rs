@@ -2,9 +2,13 @@
 
 use crate::configure::is_alone;
 use crate::context::Context;
-use crate::params::Zone;
+use crate::params::requests;
 use crate::problem::Answered;
 use tenure_core::config::{Change, Quota, Shared};
+
+requests! {
+    Zone { locks, tickets, sessions, state, rate, by }
+}
 
 /// Creates a zone or changes its quota. With `state` or `rate` alone it restricts what the zone may
 /// begin.

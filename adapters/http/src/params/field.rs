@@ -145,7 +145,7 @@ impl<T> Parameter<T> {
         self.field
     }
 
-    pub(super) const fn name(&self) -> &'static str {
+    pub(crate) const fn name(&self) -> &'static str {
         self.field.name
     }
 
@@ -161,7 +161,7 @@ impl<T> Parameter<T> {
     }
 
     /// Reads a value into its place in a request, which has each field at most once.
-    pub(super) fn put(
+    pub(crate) fn put(
         &self,
         place: &mut Option<T>,
         label: Option<&'static str>,

@@ -1,7 +1,7 @@
 //! The table of all fields of requests.
 //!
 //! A row has the name of a field; its type, and how it is read; its schema, an example and a
-//! description. `params.rs` says which request has which fields.
+//! description. `requests!`, beside each handler, says which request has which fields.
 #![allow(
     non_camel_case_types,
     non_upper_case_globals,

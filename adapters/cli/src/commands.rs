@@ -1,0 +1,201 @@
+//! The commands of `tenure`, and the function that runs each. Commands that differ in risk differ in
+//! name, not by a flag.
+
+use crate::args::{Acquire, Config, Lock, Ls, Member, Release, Serve, Show, ZoneSet};
+use crate::exit::{Code, Exit};
+use crate::{
+    bench, change, config, doctor, force, history, lists, lock, login, manual, member, serve,
+    token_key, top, user, verbs, verify, write,
+};
+use clap::{Parser, Subcommand};
+use std::process::ExitCode;
+
+/// A distributed lock service.
+#[derive(Debug, Parser)]
+#[command(
+    name = "tenure",
+    version,
+    disable_help_subcommand = true,
+    after_help = "\
+More commands, each with its own --help:
+  Locks      renew resize cancel explain write observe queue history watch
+  Storage    verify gate
+  Operators  revoke force-unlock kill sessions member user config zone
+  Shell      login logout completion man"
+)]
+pub(crate) struct Cli {
+    #[command(subcommand)]
+    pub(crate) verb: Verb,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Verb {
+    /// Run a server.
+    Serve(Serve),
+    /// Run a command under a lock, and stop it if the lock is lost.
+    Lock(Lock),
+    /// Take a lock, and print the token that releases it.
+    #[command(after_help = "\
+Example:  T=$(tenure acquire deploy); …; tenure release deploy --token \"$T\"")]
+    Acquire(Acquire),
+    /// Release a lock.
+    Release(Release),
+    /// Renew a lock, or change its mode while it is held.
+    #[command(hide = true)]
+    Renew(change::Renew),
+    /// Change the number of permits of a lock while it is in use.
+    #[command(hide = true)]
+    Resize(change::Resize),
+    /// Remove a waiting claim from the queue.
+    #[command(hide = true)]
+    Cancel(change::Cancel),
+    /// Revoke a lock, and give its holder time to finish.
+    #[command(hide = true)]
+    Revoke(force::Revoke),
+    /// Take a lock from its holder at once. The holder may still rely on it: only a storage that checks fences refuses its writes.
+    #[command(hide = true)]
+    ForceUnlock(force::ForceUnlock),
+    /// End a session, with all its locks and waiting claims.
+    #[command(hide = true)]
+    Kill(force::Kill),
+    /// Show the holders and the queue of a lock.
+    Show(Show),
+    /// Show whether a claim would get the lock, wait or be refused, without making it.
+    #[command(hide = true)]
+    Explain(Explain),
+    /// Write a value, labels or taints on a lock.
+    #[command(hide = true)]
+    Write(write::Write),
+    /// Check a fence before a write: it passes if no higher one has passed before.
+    #[command(hide = true)]
+    Gate(verify::Gate),
+    /// Check whether a grant still holds, and exit with 1 if not.
+    #[command(hide = true)]
+    Verify(verify::Verify),
+    /// Print the leader of an election, and each new one.
+    #[command(hide = true)]
+    Observe(write::Observe),
+    /// List the locks with holders or waiting clients.
+    Ls(Ls),
+    /// Watch the servers, and the locks with the longest queues
+    Top(top::Top),
+    /// Check the servers or a configuration file, and suggest fixes
+    Doctor(doctor::Doctor),
+    /// List client sessions and their locks.
+    #[command(hide = true)]
+    Sessions(lists::Sessions),
+    /// List waiting clients, the longest wait first.
+    #[command(hide = true)]
+    Queue(lists::Queue),
+    /// Show past events of locks: grants, waits, releases, and operators' reasons.
+    #[command(hide = true)]
+    History(history::History),
+    /// Print events of locks as they happen.
+    #[command(hide = true)]
+    Watch(history::Watch),
+    /// Show and change the configuration that all servers share.
+    #[command(hide = true)]
+    Config(Config),
+    /// List, add, change and remove the servers of the cluster.
+    #[command(hide = true)]
+    Member(Member),
+    /// Save an API key and the cluster's addresses, for later commands and for curl.
+    #[command(hide = true)]
+    Login(login::LogIn),
+    /// Delete the saved API key.
+    #[command(hide = true)]
+    Logout,
+    /// Manage users, their API keys and their rights.
+    #[command(hide = true)]
+    User(user::User),
+    /// Create a zone, or change its quotas (locks, tickets, sessions), its state or its rate limit.
+    #[command(hide = true)]
+    #[command(after_help = "\
+Examples:
+  tenure zone prod locks=100000 sessions=none   # create the zone, or change its quotas
+  tenure zone prod state=draining               # refuse new locks; open ends that
+  tenure zone prod rate=500                     # new locks and sessions a second, at each server")]
+    Zone(ZoneSet),
+    /// Measure lock cycles per second, on temporary servers or on yours.
+    #[command(hide = true)]
+    Bench(bench::Bench),
+    /// Make the token key that the servers of a cluster share, or replace it while they run.
+    #[command(hide = true)]
+    TokenKey(token_key::TokenKey),
+    /// Print a completion script for a shell.
+    #[command(hide = true)]
+    Completion(manual::Completion),
+    /// Write the manual pages.
+    #[command(hide = true)]
+    Man(manual::Man),
+}
+
+pub(crate) fn run(verb: Verb) -> Result<ExitCode, Exit> {
+    match verb {
+        Verb::Serve(serve) => serve::run(&serve)?,
+        Verb::Bench(bench) => bench::run(&bench)?,
+        Verb::TokenKey(words) => wait(token_key::token_key(&words))?,
+        Verb::Lock(words) => return wait(lock::run(&words)).map(ExitCode::from),
+        Verb::Acquire(words) => wait(verbs::acquire(&words))?,
+        Verb::Explain(words) => wait(verbs::explain(&words))?,
+        Verb::Release(words) => wait(verbs::release(&words))?,
+        Verb::Renew(words) => wait(change::renew(&words))?,
+        Verb::Resize(words) => wait(change::resize(&words))?,
+        Verb::Cancel(words) => wait(change::cancel(&words))?,
+        Verb::Revoke(words) => wait(force::revoke(&words))?,
+        Verb::ForceUnlock(words) => wait(force::force_unlock(&words))?,
+        Verb::Kill(words) => wait(force::kill(&words))?,
+        Verb::Sessions(words) => wait(lists::sessions(&words))?,
+        Verb::Queue(words) => wait(lists::queue(&words))?,
+        Verb::Show(words) => wait(verbs::show(&words))?,
+        Verb::Ls(words) => wait(verbs::ls(&words))?,
+        Verb::Write(words) => wait(write::write(&words))?,
+        Verb::Gate(words) => wait(verify::gate(&words))?,
+        Verb::Verify(words) => wait(verify::verify(&words))?,
+        Verb::Observe(words) => wait(write::observe(&words))?,
+        Verb::History(words) => wait(history::history(&words))?,
+        Verb::Watch(words) => wait(history::watch(&words))?,
+        Verb::Top(words) => wait(top::top(&words))?,
+        Verb::Doctor(words) => wait(doctor::doctor(&words))?,
+        Verb::Completion(words) => manual::completion(&words)?,
+        Verb::Man(words) => manual::man(&words)?,
+        Verb::Config(words) => wait(config::config(&words))?,
+        Verb::Member(words) => wait(member::member(&words))?,
+        Verb::Login(words) => wait(login::login(&words))?,
+        Verb::Logout => login::logout()?,
+        Verb::User(words) => wait(user::user(&words))?,
+        Verb::Zone(words) => wait(config::zone(&words))?,
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Runs a command that uses the service.
+fn wait<T>(verb: impl Future<Output = Result<T, Exit>>) -> Result<T, Exit> {
+    let ran = tenure_rt::block_on(verb);
+    ran.map_err(|error| Exit::new(Code::System, error))?
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Cli;
+    use clap::{CommandFactory as _, Parser as _};
+
+    #[test]
+    fn the_arguments_are_consistent() {
+        Cli::command().debug_assert();
+        let cli = Cli::try_parse_from(["tenure", "lock", "a", "--", "sh", "-c", "true"]);
+        assert!(cli.is_ok());
+        assert!(Cli::try_parse_from(["tenure", "lock", "a"]).is_err());
+        assert!(Cli::try_parse_from(["tenure", "lock", "--", "true"]).is_err());
+    }
+
+    #[test]
+    fn help_fits_a_screen() {
+        let help = Cli::command().render_help().to_string();
+        let lines = help.lines().count();
+        assert!(lines <= 24, "{lines} lines");
+        for line in help.lines() {
+            assert!(line.chars().count() <= 80, "{line}");
+        }
+    }
+}
