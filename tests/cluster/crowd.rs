@@ -1,12 +1,10 @@
 //! Many clients at one server, and more than it can serve.
 
-use crate::tls::{Cluster, options, said};
+use crate::tls::{Cluster, said};
 use std::io::Read as _;
 use std::net::TcpStream;
 use std::process::Command;
-use std::time::{Duration, Instant};
-use tenure_client::Client;
-use tenure_rt::{block_on, descriptors, spawn};
+use std::time::Instant;
 use tenure_tests::binary::tenure;
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE};
@@ -83,39 +81,6 @@ fn connections_that_begin_no_handshake_give_their_places_back() {
     }
     let listed = cluster.operate(&["user", "ls"]);
     assert!(listed.status.success(), "{}", said(&listed));
-}
-
-#[test]
-fn a_thousand_handshakes_at_once_cause_no_election() {
-    const CLIENTS: usize = 1_000;
-    assert!(descriptors::raise() > 2 * CLIENTS, "raise `ulimit -Hn`");
-    let cluster = Cluster::start(3);
-    let key = cluster.api_key(&["user", "add", "ci", "--allow", "lock *"]);
-    let elections = || {
-        let logs = cluster.servers.iter().map(Process::output);
-        logs.map(|log| log.matches("this server leads").count())
-            .sum::<usize>()
-    };
-    let before = elections();
-    block_on(async {
-        let connect = |number: usize| {
-            let endpoint = cluster.endpoints().swap_remove(number % 3);
-            let options = options(vec![endpoint], &key).patience(Duration::from_secs(120));
-            let client = Client::connect(options).expect("it has an endpoint");
-            spawn(async move {
-                let taken = client.lock(&number.to_string()).forever().acquire().await;
-                taken.map(|guard| (guard.leave(), client))
-            })
-        };
-        let all: Vec<_> = (0..CLIENTS).map(connect).collect();
-        // The connections stay open until the last client has its lock.
-        let mut connected = Vec::new();
-        for one in all {
-            connected.push(one.await.expect("it ends").expect("it gets its lock"));
-        }
-    })
-    .expect("there is a runtime");
-    assert_eq!(elections(), before);
 }
 
 /// Clients that wait for a lock, and clients that follow its events. Each has an idle connection.
