@@ -53,7 +53,6 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use attached::Attached;
 use bytes::Bytes;
-use core::time::Duration;
 use digests::Digests;
 pub use disk_reads::Budget;
 use disk_reads::DiskReads;

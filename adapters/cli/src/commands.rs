@@ -1,7 +1,7 @@
 //! The commands of `tenure`, and the function that runs each. Commands that differ in risk differ in
 //! name, not by a flag.
 
-use crate::args::{Acquire, Config, Lock, Ls, Member, Release, Serve, Show, ZoneSet};
+use crate::args::{Acquire, Config, Explain, Lock, Ls, Member, Release, Serve, Show, ZoneSet};
 use crate::exit::{Code, Exit};
 use crate::{
     bench, change, config, doctor, force, history, lists, lock, login, manual, member, serve,

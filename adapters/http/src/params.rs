@@ -106,6 +106,7 @@ requests! {
     EventStream { lock, prefix, selector, since, heartbeat }
     /// A change that is fully described by its address.
     Change { by }
+    Inspect { stale }
 }
 
 /// No fields.

@@ -392,18 +392,10 @@ impl Ask {
     }
 
     /// The proof of a request that is about one grant, and what its client signs.
-    #[expect(
-        clippy::wildcard_enum_match_arm,
-        reason = "the table names all that have one"
-    )]
     pub(super) const fn proof(&self) -> Option<(&Proof, Act<'static>)> {
         schema!(signs [match self] { _ => None })
     }
 
-    #[expect(
-        clippy::wildcard_enum_match_arm,
-        reason = "the table names all that have one"
-    )]
     const fn proof_mut(&mut self) -> Option<(&mut Proof, Act<'static>)> {
         schema!(signs [match self] { _ => None })
     }

@@ -17,6 +17,7 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::String;
 use bytes::Bytes;
+use core::time::Duration;
 
 mod again;
 mod attached;

@@ -5,7 +5,7 @@ use crate::context::{Context, unexpected};
 use crate::document::{labelled, millis};
 use crate::handlers::users::{RightBody, RuleBody};
 use crate::keys::to_hex;
-use crate::params::requests;
+use crate::params::{Inspect, requests};
 use crate::problem::{Answered, Problem};
 use axum::response::Response;
 use schemars::JsonSchema;

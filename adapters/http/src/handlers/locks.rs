@@ -8,7 +8,7 @@ use crate::connected;
 use crate::context::{Context, PAGE_DEFAULT, refused, unexpected};
 use crate::cursor::LastLock;
 use crate::document::labelled;
-use crate::params::{Claim, ClaimOnOne, Lives, requests};
+use crate::params::{Claim, ClaimOnOne, Inspect, Lives, requests};
 use crate::problem::{Answered, Problem};
 use bytes::Bytes;
 use tenure_core::machine::answer::Answer;
@@ -24,7 +24,6 @@ requests! {
     /// A renewal or a conversion.
     Renew { token, signature, session, seq, done_through, ttl, mode, permits, capacity, all, wait }
     Release { token, signature, session, seq, done_through, all_entries }
-    Inspect { stale }
     Locks { prefix, selector, condition, tolerates, sort, limit, cursor, stale }
 }
 

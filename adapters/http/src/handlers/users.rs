@@ -6,7 +6,7 @@ use crate::credentials::KEY_PREFIX;
 use crate::document::{is_false, labelled, millis, ok};
 use crate::keyring::Keyring;
 use crate::keys::to_hex;
-use crate::params::{Change, requests};
+use crate::params::{Change, Inspect, requests};
 use crate::problem::{Answered, Problem};
 use schemars::JsonSchema;
 use serde::Serialize;
