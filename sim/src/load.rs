@@ -83,6 +83,9 @@ pub struct LoadKnobs {
     pub hang_up_ppm: u64,
     /// How often a client decides to crash.
     pub crash_ppm: u64,
+    /// How often a client crashes just after it sent a claim for a static lock.
+    #[serde(default)]
+    pub vanish_ppm: u64,
     /// How often a client sends a forged proof.
     pub forge_ppm: u64,
     /// How often a client, as an operator, takes a lock from its holder or ends the holder's

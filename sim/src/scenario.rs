@@ -426,6 +426,7 @@ impl Plan {
                 duplicate_ppm: 30_000,
                 hang_up_ppm: 10_000,
                 crash_ppm: 1_000,
+                vanish_ppm: 0,
                 forge_ppm: 20_000,
                 force_ppm: 4_000,
                 convert_ppm: 20_000,

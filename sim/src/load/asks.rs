@@ -272,6 +272,10 @@ impl Client {
             && !by_permits
             && self.rand.chance(500_000);
         self.ask_for((parts, life, reentrant), scene);
+        let may_vanish = life == Life::Static && self.knobs.vanish_ppm > 0;
+        if may_vanish && self.rand.chance(self.knobs.vanish_ppm) {
+            self.crash(scene);
+        }
     }
 
     pub(super) fn ask_for(&mut self, claim: (Parts, Life, bool), scene: &mut Scene<'_>) {

@@ -67,6 +67,7 @@ impl Plan {
         load.hold = 500 * MS;
         load.duplicate_ppm = 200_000;
         load.hang_up_ppm = 50_000;
+        load.vanish_ppm = 400_000;
         load.renew_ppm = 300_000;
     }
     /// An operator gives and removes rights, while some servers are disconnected and learn of it
