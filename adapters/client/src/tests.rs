@@ -26,6 +26,8 @@ mod watch;
 mod written;
 
 const PATIENCE: Duration = Duration::from_secs(20);
+/// When a test counts as hung. Some compute for seconds, and a busy machine gives them a tenth of a core.
+const HUNG_AFTER: Duration = Duration::from_secs(120);
 
 /// Runs a test with a time limit.
 fn test<F: Future<Output = ()>>(body: F) {
@@ -34,7 +36,7 @@ fn test<F: Future<Output = ()>>(body: F) {
 }
 
 async fn clock_bound<F: Future<Output = ()>>(body: F) {
-    let done = clock::timeout(PATIENCE, body).await;
+    let done = clock::timeout(HUNG_AFTER, body).await;
     assert!(done.is_some(), "the test hangs");
 }
 
