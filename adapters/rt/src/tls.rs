@@ -10,6 +10,8 @@ mod enrolled;
 mod given;
 mod session;
 mod trust;
+#[cfg(not(madsim))]
+mod turns;
 
 pub use authority::{Authorities, AuthorityId, IssueError};
 pub use caller::{PeerIdentity, User};

@@ -27,6 +27,8 @@ const COMPUTED_AT_ONCE: usize = 2;
 enum Queue {
     /// Clients of the ports for clients.
     Clients,
+    /// The later steps of their handshakes. New clients must not delay those that are almost connected.
+    Begun,
     /// Servers that connect to this one, and all outgoing connections.
     Others,
 }
@@ -114,7 +116,7 @@ async fn greet(
 async fn shake_hands(
     mut socket: TcpStream,
     mut tls: Connection,
-    (for_plain, queue): (Option<&str>, Queue),
+    (for_plain, mut queue): (Option<&str>, Queue),
 ) -> io::Result<Session> {
     let (mut readable, mut ended) = (0, false);
     loop {
@@ -136,6 +138,9 @@ async fn shake_hands(
         });
         let (back, state) = computed.await?;
         tls = back;
+        if matches!(queue, Queue::Clients) {
+            queue = Queue::Begun;
+        }
         match state {
             Ok(state) => {
                 (readable, ended) = (state.plaintext_bytes_to_read(), state.peer_has_closed());
@@ -206,14 +211,16 @@ async fn aside<T: Send + 'static>(
     queue: Queue,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
-    use crate::sync::Semaphore;
-    static CLIENTS: Semaphore = Semaphore::const_new(COMPUTED_AT_ONCE);
-    static OTHERS: Semaphore = Semaphore::const_new(COMPUTED_AT_ONCE);
+    use super::turns::Turns;
+    static CLIENTS: Turns = Turns::new(COMPUTED_AT_ONCE);
+    static BEGUN: Turns = Turns::new(COMPUTED_AT_ONCE);
+    static OTHERS: Turns = Turns::new(COMPUTED_AT_ONCE);
     let places = match queue {
         Queue::Clients => &CLIENTS,
+        Queue::Begun => &BEGUN,
         Queue::Others => &OTHERS,
     };
-    let _place = places.acquire().await.map_err(io::Error::other)?;
+    let _place = places.take().await;
     tokio::task::spawn_blocking(work)
         .await
         .map_err(io::Error::other)

@@ -1,0 +1,112 @@
+//! Limits how many steps of handshakes are computed at once, and lets the newest go first.
+//!
+//! A client gives up after 2 s, and connects again. If more clients wait than can be served in that
+//! time, a FIFO queue serves only those that are about to give up, and the retries keep it that long.
+//! With LIFO, a handshake that has begun also ends, so each one shortens the queue.
+
+use crate::sync::oneshot;
+use std::collections::VecDeque;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// A semaphore whose permits go to the newest waiter.
+pub(super) struct Turns(Mutex<State>);
+
+struct State {
+    free: usize,
+    /// The oldest first.
+    waiting: VecDeque<oneshot::Sender<Turn>>,
+}
+
+/// A permit. Dropping it passes it on.
+pub(super) struct Turn(Option<&'static Turns>);
+
+impl Turns {
+    pub(super) const fn new(free: usize) -> Self {
+        let waiting = VecDeque::new();
+        Self(Mutex::new(State { free, waiting }))
+    }
+
+    /// Waits for a permit. The future may be dropped at any time.
+    pub(super) async fn take(&'static self) -> Turn {
+        let (give, given) = oneshot::channel();
+        {
+            let mut state = self.state();
+            if state.free > 0 {
+                state.free -= 1;
+                return Turn(Some(self));
+            }
+            // The oldest waiters time out first. Under a lasting flood no permit reaches them.
+            while state
+                .waiting
+                .front()
+                .is_some_and(oneshot::Sender::is_closed)
+            {
+                state.waiting.pop_front();
+            }
+            state.waiting.push_back(give);
+        }
+        given
+            .await
+            .expect("a waiter stays in the queue until it has a permit")
+    }
+
+    /// The newest waiter. If there is none, a permit becomes free.
+    fn next(&self) -> Option<oneshot::Sender<Turn>> {
+        let mut state = self.state();
+        let next = state.waiting.pop_back();
+        state.free += usize::from(next.is_none());
+        next
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        while let Some(next) = self.0.and_then(Turns::next) {
+            match next.send(Self(self.0)) {
+                Ok(()) => return,
+                // This loop passes the permit on: recursion could overflow the stack.
+                Err(mut unwanted) => unwanted.0 = None,
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Turn, Turns};
+    use std::pin::Pin;
+    use std::task::{Context, Poll, Waker};
+
+    fn poll(waiter: &mut Pin<Box<impl Future<Output = Turn>>>) -> Poll<Turn> {
+        waiter
+            .as_mut()
+            .poll(&mut Context::from_waker(Waker::noop()))
+    }
+
+    #[test]
+    fn the_newest_waiter_goes_first_and_no_permit_is_lost() {
+        static TURNS: Turns = Turns::new(1);
+        let wait = || {
+            let mut waiter = Box::pin(TURNS.take());
+            assert!(poll(&mut waiter).is_pending());
+            waiter
+        };
+        let first = poll(&mut Box::pin(TURNS.take()));
+        assert!(first.is_ready());
+        drop([wait(), wait()]);
+        let (mut old, mut new, leaves_late, leaves_early) = (wait(), wait(), wait(), wait());
+        assert_eq!(TURNS.state().waiting.len(), 4);
+        drop(leaves_early);
+        drop(first);
+        drop(leaves_late);
+        let second = poll(&mut new);
+        assert!(second.is_ready() && poll(&mut old).is_pending());
+        drop(second);
+        assert!(poll(&mut old).is_ready());
+        assert_eq!(TURNS.state().free, 1);
+    }
+}
