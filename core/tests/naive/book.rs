@@ -437,13 +437,7 @@ impl Book {
                 }
                 Operation::Resize { capacity, .. } => *capacity += 1,
                 Operation::Write(write) => write.value = Some(Bytes::from_static(b"other")),
-                Operation::Renew { .. }
-                | Operation::Detach { .. }
-                | Operation::Confirm { .. }
-                | Operation::CallerLeft { .. }
-                | Operation::Unheard { .. }
-                | Operation::KeepAlive { .. }
-                | Operation::Configure(_) => return None,
+                _ => return None,
             },
         }
         Some(command)

@@ -149,15 +149,7 @@ impl Ledger {
                 hard: false,
                 ..
             } => self.hear_revoked(step, command, *fence, *remaining_ms),
-            Answer::Released { .. }
-            | Answer::Renewed { .. }
-            | Answer::KeptAlive { .. }
-            | Answer::Offered { .. }
-            | Answer::Cancelled { .. }
-            | Answer::Resized { .. }
-            | Answer::Forced { .. }
-            | Answer::Killed { .. }
-            | Answer::Refused(_) => Ok(()),
+            _ => Ok(()),
         }
     }
 
