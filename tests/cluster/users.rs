@@ -158,6 +158,7 @@ fn explain_says_of_a_user_what_the_servers_tell_that_user() {
         "3",
     ]);
     cluster.change(&["user", "allow", "ci", "read billing/*"]);
+    cluster.change(&["user", "allow", "ci", "lock {e=1u8,f=1u8}"]);
     let explain = |claim: &str, user: Option<&str>| {
         let words: Vec<&str> = ["explain"].into_iter().chain(claim.split(' ')).collect();
         match user {
@@ -173,6 +174,8 @@ fn explain_says_of_a_user_what_the_servers_tell_that_user() {
         ("billing/7", false),
         ("build --and shared:billing/7", false),
         ("build --or billing/7", false),
+        ("{e=1u8,f=1u8}", true),
+        ("{e=1u8,f=1u8} --overlap", false),
     ] {
         let (told, explained) = (explain(claim, None), explain(claim, Some("ci")));
         assert_eq!(

@@ -215,7 +215,7 @@ pub(crate) enum ConfigVerb {
         #[command(flatten)]
         print: Print,
     },
-    /// Change settings of the cluster: members_min, leader_location.
+    /// Change settings of the cluster: members_min, leader_location, rights.
     Set(Edit),
     /// List the last changes and their authors, the newest first.
     History {

@@ -355,5 +355,5 @@ fn system(error: impl std::fmt::Display) -> Exit {
 }
 
 fn no_service(error: impl std::fmt::Display) -> Exit {
-    Exit::new(Code::NoService, error)
+    Exit::new(Code::NoService, error).with_reason()
 }

@@ -102,8 +102,22 @@ fn endpoints(words: &ArgMatches) -> Option<Vec<String>> {
     said_endpoints(words).map(|said| way::endpoints(&said))
 }
 
-/// The addresses that the user gave.
+/// Whether the innermost subcommand has this option. Its matches tell that only in a debug build.
+fn has_option(command: &clap::Command, words: &ArgMatches, id: &str) -> bool {
+    match words.subcommand() {
+        Some((name, more)) => {
+            let inner = command.find_subcommand(name);
+            inner.is_some_and(|inner| has_option(inner, more, id))
+        }
+        None => command.get_arguments().any(|option| option.get_id() == id),
+    }
+}
+
+/// The addresses that the user gave. None if the command takes none.
 fn said_endpoints(words: &ArgMatches) -> Option<Vec<String>> {
+    if !has_option(&Cli::command(), words, "endpoints") {
+        return None;
+    }
     let said = last(words).try_get_many::<String>("endpoints").ok()?;
     Some(said.into_iter().flatten().cloned().collect())
 }

@@ -271,7 +271,7 @@ impl Held {
         } else if late > STOOD_STILL {
             "this process or its machine was suspended"
         } else {
-            "no server answered in time"
+            "no server answered in time, or the API key or its right was removed"
         };
         format!("{why}; the command was stopped before another client could get the lock")
     }

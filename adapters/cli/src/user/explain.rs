@@ -27,8 +27,14 @@ pub(crate) async fn explain(user: &str, asked: &Acquire) -> Result<(), Exit> {
     })?;
     let reach = rights.reach(user, Verb::Lock, Some(ZONE));
     let own_mode = claim.and.iter().map(|part| &part.key);
-    let mut locks = claim.names.iter().chain(own_mode).chain(&claim.or);
-    let missing = locks.find(|lock| !reach.has(lock.as_bytes()));
+    let mut locks = Vec::new();
+    for key in claim.names.iter().chain(own_mode).chain(&claim.or) {
+        match claim.overlap {
+            true => locks.extend(key.each_pair().map_err(|why| Exit::new(Code::Usage, why))?),
+            false => locks.push(key.clone()),
+        }
+    }
+    let missing = locks.iter().find(|lock| !reach.has(lock.as_bytes()));
     let forbidden = missing.map(|lock| Forbidden {
         user: user.to_owned(),
         verb: Verb::Lock,
