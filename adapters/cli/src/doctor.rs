@@ -154,7 +154,7 @@ impl State {
         match self {
             Self::Good => "✓ ok",
             Self::Odd => "! warning",
-            Self::Wrong => "✗ error",
+            Self::Wrong => "✗ wrong",
         }
     }
 

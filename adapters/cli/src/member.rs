@@ -271,5 +271,5 @@ fn invitation_line(invitation: &Value) -> String {
         ""
     };
     let role = text(&invitation["role"]);
-    format!("invitation {hash}   role {role}{approve}   {seconds} s left")
+    format!("invitation {hash}   role {role}{approve}   for {seconds} s")
 }

@@ -22,7 +22,7 @@ fn a_list_and_a_token_are_read_as_they_are_pasted() {
     );
     let members = service.good(&["member", "ls"]);
     assert!(
-        members.contains("   35") || members.contains("   3600 s left"),
+        members.contains("for 35") || members.contains("for 3600 s"),
         "{members}"
     );
     let granted = service.run(&["acquire", "Mu\u{308}ller", "--ttl", "30000"]);
