@@ -114,7 +114,7 @@ fn what_a_newcomer_lacks_is_named_before_it_starts() {
         "there is no invitation",
         "no member of the cluster to join answers",
     ] {
-        assert!(said.contains(&format!("✗ error    {wrong}")), "{said}");
+        assert!(said.contains(&format!("✗ wrong    {wrong}")), "{said}");
     }
     assert_eq!(looked.status.code(), Some(1), "{said}");
 }
