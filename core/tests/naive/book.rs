@@ -437,7 +437,13 @@ impl Book {
                 }
                 Operation::Resize { capacity, .. } => *capacity += 1,
                 Operation::Write(write) => write.value = Some(Bytes::from_static(b"other")),
-                _ => return None,
+                Operation::Renew { .. }
+                | Operation::Detach { .. }
+                | Operation::Confirm { .. }
+                | Operation::CallerLeft { .. }
+                | Operation::Unheard { .. }
+                | Operation::KeepAlive { .. }
+                | Operation::Configure(_) => return None,
             },
         }
         Some(command)

@@ -61,7 +61,19 @@ fn is_done(answer: &Answer, ends: &[Blocker], lost: &BTreeSet<Fence>, served: us
         Answer::Forced {
             fence, hard: false, ..
         } => ends == BTreeSet::from([*fence]),
-        _ => {
+        Answer::Forced { .. }
+        | Answer::Killed { .. }
+        | Answer::Released { .. }
+        | Answer::Transferred { .. }
+        | Answer::SessionClosed { .. }
+        | Answer::Renewed { .. }
+        | Answer::Cancelled { .. }
+        | Answer::SessionOpened { .. }
+        | Answer::KeptAlive { .. }
+        | Answer::Resized { .. }
+        | Answer::Written { .. }
+        | Answer::Passed { .. }
+        | Answer::Configured { .. } => {
             let are_all = ends.len() < BLOCKERS_SHOWN_MAX; // a dry run names only some of many
             ends.is_subset(lost) && (!are_all || lost.len() <= ends.len() + served)
         }

@@ -149,7 +149,15 @@ impl Ledger {
                 hard: false,
                 ..
             } => self.hear_revoked(step, command, *fence, *remaining_ms),
-            _ => Ok(()),
+            Answer::Released { .. }
+            | Answer::Renewed { .. }
+            | Answer::KeptAlive { .. }
+            | Answer::Offered { .. }
+            | Answer::Cancelled { .. }
+            | Answer::Resized { .. }
+            | Answer::Forced { .. }
+            | Answer::Killed { .. }
+            | Answer::Refused(_) => Ok(()),
         }
     }
 
