@@ -4,6 +4,7 @@ use crate::durable::Kept;
 use crate::faults;
 use crate::load;
 use crate::seats::Servers;
+use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tenure_tests::members::{Members, PATIENCE, State};
@@ -62,6 +63,7 @@ pub(crate) fn servers(members: &Members, count: usize) -> Servers {
     Servers {
         native: (1..=count).map(|member| members.client(member)).collect(),
         http: (1..=count).map(|member| members.http(member)).collect(),
+        pauses: Arc::default(),
     }
 }
 

@@ -142,6 +142,7 @@ fn ask_alone(
     let servers = Servers {
         native: Arc::default(),
         http: Arc::new([server]),
+        ..load.servers.clone()
     };
     let (load, is_over) = (Arc::clone(load), Arc::clone(is_over));
     let (told, name) = (Arc::clone(&load.told), format!("lone{number}"));

@@ -14,9 +14,11 @@ use tenure_core::wire::codes;
 
 mod http;
 mod native;
+mod pauses;
 
 pub(crate) use http::{HttpSeat, Wanted};
 pub(crate) use native::{Again, NativeSeat};
+use pauses::Pauses;
 
 /// How long one try may take before the next server is asked. Longer than an election.
 const TRY: Duration = Duration::from_secs(2);
@@ -25,12 +27,13 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// The ttl of sessions, which is longer than the whole test.
 pub(crate) const SESSION_TTL: Duration = Duration::from_secs(300);
 
-/// The addresses of the servers.
+/// The addresses of the servers, and when they did not answer.
 #[derive(Clone, Debug)]
 pub(crate) struct Servers {
     /// Empty if all clients use HTTP.
     pub(crate) native: Arc<[SocketAddr]>,
     pub(crate) http: Arc<[SocketAddr]>,
+    pub(crate) pauses: Arc<Pauses>,
 }
 
 /// A lock that this client holds.

@@ -1,13 +1,14 @@
 //! An HTTP client that sends an `Idempotency-Key` with each request.
 
+use super::pauses::OFFER;
 use super::{Claim, Ended, Grant, PATIENCE, Released, Servers, TRY, ids};
 use crate::oracle::Entered;
 use crate::told::{Fate, Told, is_final, slot};
 use std::fmt::Write as _;
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tenure_core::limits::ANSWER_MS;
 use tenure_core::machine::command::{Life, Mode};
 use tenure_core::node::input::Token;
 use tenure_core::rng::Rng;
@@ -62,6 +63,10 @@ impl HttpSeat {
         }
     }
 
+    fn server(&self) -> SocketAddr {
+        self.servers.http[self.at % self.servers.http.len()]
+    }
+
     /// A new random `Idempotency-Key`.
     fn key(&mut self) -> String {
         format!("{:016x}{:016x}", self.ids.next(), self.ids.next())
@@ -74,6 +79,7 @@ impl HttpSeat {
         }
         if let Some(slot) = answer.as_ref().ok().and_then(slot) {
             self.told.heard_at(slot);
+            self.servers.pauses.answered(self.server(), Instant::now());
         }
         answer
     }
@@ -85,7 +91,7 @@ impl HttpSeat {
         let patience = if is_patient { LONG_TRY } else { TRY };
         let mut conn = match self.conn.take() {
             Some(conn) => conn,
-            None => Http::connect(self.servers.http[self.at % self.servers.http.len()], TRY)?,
+            None => Http::connect(self.server(), TRY)?,
         };
         let headers = [
             ("Idempotency-Key", &*wanted.key),
@@ -184,12 +190,13 @@ impl HttpSeat {
                 Err(why) => return (Ended::NoAnswer(why), wanted),
             }
         }
-        let asked = Instant::now();
         let ended = match self.persist(&wanted) {
             Ok((response, first)) => {
                 // Other claims go ahead if the client or its server is away, or does not answer an
                 // offer in time.
-                let was_there = first && asked.elapsed() < Duration::from_millis(ANSWER_MS);
+                let was_there = first
+                    && sent.elapsed() < OFFER
+                    && self.servers.pauses.had_none(self.server(), sent);
                 let ticket = ticket.filter(|_| was_there);
                 // Without a ticket it is unknown whether the claim waited.
                 let known = is_first && first && claim.wait.is_zero();

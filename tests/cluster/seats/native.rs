@@ -5,6 +5,7 @@ use super::{
 };
 use crate::oracle::Entered;
 use std::io;
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 use tenure_core::ids::{Fence, RequestId, RequestSeq, SessionId, Slot};
 use tenure_core::machine::answer::Answer;
@@ -53,6 +54,10 @@ impl NativeSeat {
         }
     }
 
+    fn server(&self) -> SocketAddr {
+        self.servers.native[self.at % self.servers.native.len()]
+    }
+
     fn id(&mut self) -> RequestId {
         RequestId::new(u128::from(self.ids.next()) << 64 | u128::from(self.ids.next()))
     }
@@ -74,9 +79,8 @@ impl NativeSeat {
 
     fn connected(&mut self, until: Instant) -> io::Result<&mut Native> {
         if self.conn.is_none() {
-            let address = self.servers.native[self.at % self.servers.native.len()];
             let left = until.saturating_duration_since(Instant::now());
-            let mut conn = Native::connect(address, TRY.min(left))?;
+            let mut conn = Native::connect(self.server(), TRY.min(left))?;
             if let Known::BySession { id, secret, .. } = self.known {
                 let resume = Ask::Resume {
                     session: id,
@@ -110,7 +114,10 @@ impl NativeSeat {
                     ServerMessage::Rejected(Rejection { code, .. }) if is_passing(*code) => {
                         format!("{:?}", answered.word)
                     }
-                    _ => return Ok((answered, is_first)),
+                    _ => {
+                        self.servers.pauses.answered(self.server(), Instant::now());
+                        return Ok((answered, is_first));
+                    }
                 },
                 Err(error) => error.to_string(),
             };
@@ -207,7 +214,12 @@ impl NativeSeat {
             ask: ask.clone(),
         };
         let ended = match self.persist(id, &client, &ask) {
-            Ok((answered, is_first)) => ended(&claim.key, answered, is_first, sent),
+            Ok((answered, is_first)) => {
+                // A claim of a session is granted without an offer, and so is one that does not wait.
+                let needs_no_offer = self.session().is_some() || claim.wait.is_zero();
+                let in_order = needs_no_offer || self.servers.pauses.had_none(self.server(), sent);
+                ended(&claim.key, answered, is_first && in_order, sent)
+            }
             Err(why) => Ended::NoAnswer(why),
         };
         (ended, again)
@@ -343,7 +355,7 @@ fn released(word: &ServerMessage) -> Result<Released, String> {
     }
 }
 
-fn ended(key: &str, answered: Answered, is_first: bool, sent: Instant) -> Ended {
+fn ended(key: &str, answered: Answered, is_placed: bool, sent: Instant) -> Ended {
     let queued = match answered.queued {
         Some(ServerMessage::Decided {
             answer: Answer::Queued { ticket, .. },
@@ -364,7 +376,7 @@ fn ended(key: &str, answered: Answered, is_first: bool, sent: Instant) -> Ended 
             session: grant.session,
             sent,
             // A later try reports its own slot, and not the one at which the claim came.
-            entered: is_first.then(|| entered(queued, slot)),
+            entered: is_placed.then(|| entered(queued, slot)),
             is_replayed: grant.replayed,
         }),
         ServerMessage::Rejected(rejection) => Ended::Refused(rejection.code),
