@@ -308,7 +308,8 @@ impl Server {
     /// Makes the disk and the processor fast again. Later syncs do not hang: with a quorum of two,
     /// one hung disk leaves no majority.
     pub fn mend_disk(&mut self) {
-        Rc::make_mut(&mut self.knobs).slow_sync_ppm = 0;
+        let knobs = Rc::make_mut(&mut self.knobs);
+        (knobs.slow_sync_ppm, knobs.chunk_drop_ppm) = (0, 0);
         self.sync_factor = 1;
         self.hangs_until = 0;
         self.slow_disk_until = 0;

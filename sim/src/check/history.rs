@@ -319,7 +319,7 @@ impl History {
         let (command, answer, stamp) = (case.command, case.answer, case.stamp);
         self.is_done_for_a_caller(case, errors);
         self.once.on_answer(command, answer, stamp, errors);
-        self.locks.on_answer(command.zone, answer, stamp, errors);
+        self.locks.on_answer(command, answer, stamp, errors);
         if let Answer::Released {
             fence,
             already,

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tenure_core::ids::{Fence, SessionId, ZoneId};
 use tenure_core::limits::{GRACE, GRACE_INTERVAL};
 use tenure_core::machine::answer::{Answer, Grant};
-use tenure_core::machine::command::{Life, Mode};
+use tenure_core::machine::command::{Command, Life, Mode};
 use tenure_core::machine::key::Key;
 use tenure_core::machine::parts::{Part, Parts};
 use tenure_core::time::ClusterTime;
@@ -324,11 +324,12 @@ impl Locks {
     /// The first answer to a command, if it is not a grant.
     pub fn on_answer(
         &mut self,
-        zone: ZoneId,
+        command: &Command,
         answer: &Answer,
         stamp: ClusterTime,
         errors: &mut Violations,
     ) {
+        let zone = command.zone;
         match answer {
             Answer::Renewed {
                 fence,
@@ -352,8 +353,14 @@ impl Locks {
                         "no renewal moves the end of a revoked grant",
                         || format!("fence {fence}, {live:?}, renewed to {end:?}"),
                     );
-                    // The renewal of a revoked grant does not shorten its lease. The end that the operator set is in `last`.
-                    live.deadline = revoked_ms.and(live.deadline).max(Some(end));
+                    // A renewal shortens a lease only if its server knew the present end (rule 50),
+                    // and never a revoked one: the end that the operator set is in `last`.
+                    let knew = command
+                        .validity
+                        .follows
+                        .is_none_or(|end| Some(end) == live.deadline);
+                    let kept = live.deadline.filter(|_| revoked_ms.is_some() || !knew);
+                    live.deadline = kept.max(Some(end));
                 }
             }
             Answer::SessionOpened { session, ttl_ms } => {
