@@ -14,6 +14,16 @@
 //! (`machine/deadlock.rs`). It is not if the claim is a retry, if both claims are re-entrant
 //! (`machine/reenter.rs`), or if the session's client has several threads. In the last case the
 //! claim waits in the queue.
+//!
+//! | files | |
+//! |---|---|
+//! | `schema`, `command`, `answer`, `codec`, `key`, `parts`, `tags` | commands, their answers, and their bytes in the log |
+//! | `operate`, `dedup`, `plan`, `dry_run` | what a command does, once |
+//! | `hold`, `wait_queue`, `session`, `metadata`, and one file for each further feature | the rules of locks |
+//! | `expiry`, `settle`, `budget` | what ends by time, in bounded pieces |
+//! | `state`, `store` | the records, and the parts that own their tables |
+//! | `view`, `session_list`, `history` | what queries read |
+//! | `snapshot`, `digest`, `audit` | the state as bytes, as a hash, and its invariants |
 
 use crate::config::{Membership, Role, Shared};
 use crate::entry::{Entry, EntryKind, Start};
@@ -28,16 +38,12 @@ use budget::Budget;
 use bytes::Bytes;
 use codec::Header;
 use history::Histories;
-use holder_counts::HolderCounts;
-use index::{Hasher, Index};
+use index::Hasher;
 use level::Level;
-use named::NamedTable;
-use snapshot::Sweeping;
-use state::{
-    Grace, Grant, Hold, Lock, LockMetadata, QueueEntry, Request, Session, Ticket, User, WaitQueue,
-    Work, Zone,
-};
-use table::{Ref, Table};
+use snapshot::Schedule;
+use state::{Grace, Lock, Work, Zone};
+use store::{Grants, Locks, Metadata, Queues, Requests, Sessions, Tickets, Users};
+use table::Ref;
 
 pub mod answer;
 mod any;
@@ -86,6 +92,7 @@ mod session_list;
 mod settle;
 pub mod snapshot;
 mod state;
+mod store;
 mod table;
 pub mod tags;
 mod timers;
@@ -209,7 +216,6 @@ pub struct Machine {
     form: Form,
     level: Level,
     limits: Limits,
-    hasher: Hasher,
     applied: Slot,
     stamp: ClusterTime,
     digest: u64,
@@ -224,28 +230,16 @@ pub struct Machine {
     command_ids: BTreeMap<NodeId, AppliedCommands>,
     work: VecDeque<Work>,
     budget: Budget,
-    /// Bytes of the entries since the last snapshot came due.
-    log_bytes: u64,
-    /// Whether the last entry made a snapshot due.
-    snapshot_due: bool,
-    sweeping: Option<Sweeping>,
+    snapshots: Schedule,
 
-    locks: NamedTable<Lock>,
-    holder_counts: Table<HolderCounts>,
-    cards: NamedTable<LockMetadata>,
-    grants: NamedTable<Grant>,
-    holds: Table<Hold>,
-    /// Holds of re-entrant grants, by session and lock.
-    entry_index: Index<Hold>,
-    queues: Table<WaitQueue>,
-    tickets: NamedTable<Ticket>,
-    entries: Table<QueueEntry>,
-    /// Tickets of conversions, by the grant that they convert.
-    conversion_index: Index<Ticket>,
-    sessions: NamedTable<Session>,
-    identifier_index: Index<Session>,
-    requests: NamedTable<Request>,
-    users: NamedTable<User>,
+    locks: Locks,
+    grants: Grants,
+    queues: Queues,
+    tickets: Tickets,
+    sessions: Sessions,
+    requests: Requests,
+    metadata: Metadata,
+    users: Users,
 
     /// The level that each server reported to know, with the start in which it did, since the
     /// latest leader began. This is not part of the agreed state.
@@ -260,8 +254,6 @@ pub struct Machine {
     scratch: Vec<u8>,
     /// Locks whose holders or queues changed, until [`Machine::wake`] has checked them.
     woken: VecDeque<Ref<Lock>>,
-    /// Users who may have no locks left. They are checked at the end of the entry.
-    idle_users: Vec<Ref<User>>,
 }
 
 /// The position of a command in the log. Everything that the command creates is named after it.
@@ -365,14 +357,12 @@ impl Machine {
         let hasher = Hasher::new(seed);
         Self {
             limits,
-            hasher,
-            locks: NamedTable::new(hasher),
-            cards: NamedTable::new(hasher),
-            grants: NamedTable::new(hasher),
-            tickets: NamedTable::new(hasher),
-            sessions: NamedTable::new(hasher),
-            requests: NamedTable::new(hasher),
-            users: NamedTable::new(hasher),
+            locks: Locks::new(hasher),
+            grants: Grants::new(hasher),
+            sessions: Sessions::new(hasher),
+            requests: Requests::new(hasher),
+            metadata: Metadata::new(hasher),
+            users: Users::new(hasher),
             ..Self::default()
         }
     }
@@ -447,9 +437,9 @@ impl Machine {
             events.push(Event::Answered { command_id, answer });
         }
         self.later = later;
-        self.forget_idle_users();
+        self.users.forget_idle();
         self.applied = slot;
-        self.count_bytes(entry);
+        self.snapshots.count(entry, &self.limits);
         self.roll(entry, events.get(earlier_events..).unwrap_or_default());
     }
 

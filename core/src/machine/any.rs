@@ -24,6 +24,14 @@ use alloc::borrow::Cow;
 use alloc::vec::Vec;
 use core::mem::take;
 
+impl Ticket {
+    fn want_any(&mut self, wants: bool) {
+        if let TicketAction::Take { any, .. } = &mut self.action {
+            *any = wants;
+        }
+    }
+}
+
 impl Machine {
     /// A claim for any of several locks, without those whose taints it does not tolerate, and those
     /// for which its user has too many locks. If only one lock is left, it becomes a normal claim,
@@ -108,23 +116,21 @@ impl Machine {
             let others = parts.iter().filter(|part| part.key.as_bytes() != chosen);
             others.cloned().collect()
         });
-        let entries = self.entries_of(ticket);
+        let entries = self.queues.entries_of(ticket);
         let is_of = |entry: &QueueEntry| self.queues.at(entry.queue).lock == lock;
         let entries: Vec<(Ref<QueueEntry>, bool)> =
             entries.map(|(at, entry)| (at, is_of(entry))).collect();
         for (entry, is_kept) in entries {
             if is_kept {
-                self.entries.at_mut(entry).next = None;
-                self.tickets.at_mut(at).entries = Some(entry);
+                self.queues.link(entry, None);
+                self.tickets
+                    .change(at, |ticket| ticket.entries = Some(entry));
             } else {
                 self.give_up(entry, false, zone);
             }
         }
-        let ticket = self.tickets.at_mut(at);
-        if let TicketAction::Take { any, .. } = &mut ticket.action {
-            *any = false;
-        }
-        if let Some(callers) = &mut ticket.callers {
+        self.tickets.change(at, |ticket| ticket.want_any(false));
+        if let Some(callers) = self.tickets.callers_mut(at) {
             callers.others = others.unwrap_or_default();
         }
     }
@@ -133,25 +139,21 @@ impl Machine {
     /// answered. It skips locks that are shared in another way by then, and those for which the
     /// zone has no room. The caller must then call [`Self::wake`].
     pub(super) fn wait_for_others(&mut self, at: Ref<Ticket>) {
-        let ticket = self.tickets.at_mut(at);
-        let zone = ticket.zone;
-        let others = ticket
-            .callers
-            .as_mut()
-            .map(|callers| take(&mut callers.others));
-        let others = others.unwrap_or_default();
-        let before = self.entries_of(self.tickets.at(at));
+        let zone = self.tickets.at(at).zone;
+        let callers = self.tickets.callers_mut(at).as_mut();
+        let others = callers.map_or_else(Vec::new, |callers| take(&mut callers.others));
+        let before = self.queues.entries_of(self.tickets.at(at));
         let mut entries: Vec<Ref<QueueEntry>> = before.map(|(at, _)| at).collect();
         let kept = entries.len();
         for part in others {
-            let found = self.lock_of(zone, part.key.as_bytes());
+            let found = self.locks.named(zone, part.key.as_bytes());
             let is_open = found.is_none_or(|lock| {
                 let lock = self.locks.at(lock);
                 self.is_shared_otherwise(lock, part.mode).is_none()
             });
             if is_open && self.exceeded(zone, 1, false).is_none() {
                 let wanted = Wanted {
-                    lock: found.unwrap_or_else(|| self.make_lock(zone, part.key.as_bytes())),
+                    lock: found.unwrap_or_else(|| self.locks.insert(zone, part.key.as_bytes())),
                     packed_mode: PackedMode::of(part.mode),
                     old: None,
                 };
@@ -161,21 +163,20 @@ impl Machine {
         if entries.len() == kept {
             return;
         }
-        let lock_at = |at: Ref<QueueEntry>| self.queues.at(self.entries.at(at).queue).lock;
+        let lock_at = |at: Ref<QueueEntry>| self.queues.at(self.queues.entry(at).queue).lock;
         let queues_again: Vec<Ref<Lock>> =
             entries.iter().skip(kept).map(|at| lock_at(*at)).collect();
         let key = |at: &Ref<QueueEntry>| &self.locks.at(lock_at(*at)).key;
         entries.sort_by(|one, other| key(one).cmp(key(other)));
         let mut next = None;
         for entry in entries.into_iter().rev() {
-            self.entries.at_mut(entry).next = next;
+            self.queues.link(entry, next);
             next = Some(entry);
         }
-        let ticket = self.tickets.at_mut(at);
-        ticket.entries = next;
-        if let TicketAction::Take { any, .. } = &mut ticket.action {
-            *any = true;
-        }
+        self.tickets.change(at, |ticket| {
+            ticket.entries = next;
+            ticket.want_any(true);
+        });
         self.note_entries(at, What::Waits, |lock| queues_again.contains(&lock));
     }
 }

@@ -16,7 +16,7 @@ mod users;
 #[error("broken: {0}")]
 pub struct Violation(pub &'static str);
 
-type Checked = Result<(), Violation>;
+pub(super) type Checked = Result<(), Violation>;
 
 pub(super) fn must(holds: bool, invariant: &'static str) -> Checked {
     if holds {
@@ -47,7 +47,7 @@ impl Machine {
     }
 
     fn audit_cards(&self) -> Checked {
-        for (_, card) in self.cards.iter() {
+        for (_, card) in self.metadata.iter() {
             must(
                 card.version < Origin::after(self.applied).version(),
                 "what is written was written by an applied slot",

@@ -175,9 +175,8 @@ impl Machine {
         if self.level < Level::IN_TIME || !counts || !self.still_waits(at, events) {
             return;
         }
-        let ticket = self.tickets.at_mut(at);
-        let until = ticket.deadline;
-        let callers = ticket.callers.get_or_insert_with(|| {
+        let until = self.tickets.at(at).deadline;
+        let callers = self.tickets.callers_mut(at).get_or_insert_with(|| {
             Box::new(Callers {
                 servers: Vec::new(),
                 until,
@@ -201,7 +200,7 @@ impl Machine {
         command_id: CommandId,
         events: &mut Vec<Event>,
     ) -> Option<Ref<Ticket>> {
-        let at = self.ticket_of(zone, id)?;
+        let at = self.tickets.named(zone, &id)?;
         if !self.still_waits(at, events) {
             return None;
         }
@@ -212,7 +211,7 @@ impl Machine {
         if is_away && callers.is_some_and(|callers| callers.place(command_id.node).is_ok()) {
             self.come_back(at, command_id.node, events);
         }
-        let found = self.ticket_of(zone, id); // it may have ended
+        let found = self.tickets.named(zone, &id); // it may have ended
         found.filter(|at| self.is_ticket_alive(self.tickets.at(*at)))
     }
 
@@ -231,7 +230,7 @@ impl Machine {
         self.lack_caller(at, events);
         self.budget.allow_one();
         self.wake(false, events);
-        self.ticket_of(zone, id) == Some(at)
+        self.tickets.named(zone, &id) == Some(at)
     }
 
     /// Returns a claim that was passed over to its position, because this server has a client of it.
@@ -280,7 +279,7 @@ impl Machine {
         returns: bool,
         events: &mut Vec<Event>,
     ) -> Answer {
-        let found = self.ticket_of(zone, id);
+        let found = self.tickets.named(zone, &id);
         let known = found.filter(|at| {
             let ticket = self.tickets.at(*at);
             ticket.session().is_none() || ticket.callers.is_some()
@@ -288,7 +287,7 @@ impl Machine {
         let Some(at) = known.filter(|at| self.still_waits(*at, events)) else {
             return Answer::Refused(Refusal::NoSuchTicket);
         };
-        if let Some(callers) = &mut self.tickets.at_mut(at).callers {
+        if let Some(callers) = self.tickets.callers_mut(at) {
             callers.returns |= returns;
             callers
                 .servers
@@ -305,7 +304,7 @@ impl Machine {
             self.wake(false, events);
         }
         // The claim may have been served, or have ended.
-        let found = self.ticket_of(zone, id);
+        let found = self.tickets.named(zone, &id);
         match found.map(|at| self.tickets.at(at)) {
             Some(ticket) => Answer::Queued {
                 ticket: id,
@@ -317,13 +316,13 @@ impl Machine {
 
     /// Whether the log records the clients of this waiting claim.
     pub(crate) fn knows_callers(&self, zone: ZoneId, id: TicketId) -> bool {
-        let found = self.ticket_of(zone, id);
+        let found = self.tickets.named(zone, &id);
         found.is_some_and(|at| self.tickets.at(at).callers.is_some())
     }
 
     /// Whether this claim waits, and has no client at this server as far as the log knows.
     pub(crate) fn lacks_caller_at(&self, zone: ZoneId, id: TicketId, node: NodeId) -> bool {
-        let found = self.ticket_of(zone, id);
+        let found = self.tickets.named(zone, &id);
         found.is_some_and(|at| !self.tickets.at(at).has_caller_at(node))
     }
 
@@ -350,8 +349,7 @@ impl Machine {
                 .is_some_and(|seen| seen.boot > command_id.boot);
             newer || !shared.takes_clients(command_id.node)
         };
-        let ticket = self.tickets.at_mut(at);
-        let Some(callers) = &mut ticket.callers else {
+        let Some(callers) = self.tickets.callers_mut(at) else {
             return true; // from before the log recorded clients
         };
         callers.servers.retain(|command_id| !is_over(command_id));
@@ -366,9 +364,8 @@ impl Machine {
         let waiting: Vec<Ref<Ticket>> = waiting.map(|(at, _)| at).collect();
         for at in waiting {
             if !self.has_callers(at) {
-                let ticket = self.tickets.at_mut(at);
-                ticket.deadline = ticket.deadline.min(now);
-                self.tickets.set_timer(at);
+                self.tickets
+                    .change(at, |ticket| ticket.deadline = ticket.deadline.min(now));
             }
         }
     }

@@ -156,21 +156,27 @@ impl Mode {
         })
     }
 
-    const fn check(self) -> Result<(), &'static str> {
+    /// The mode's number in hashes, with its permits and capacity. Snapshots and digests count from 1.
+    pub(super) const fn numbers(self) -> (u8, u32, u32) {
         match self {
-            Self::Permits { n, capacity } => match check_capacity(capacity) {
-                Ok(()) if n == 0 || n > capacity => {
-                    Err("the number of permits must be from 1 to the capacity")
-                }
-                checked => checked,
-            },
-            Self::Exclusive
-            | Self::Shared
-            | Self::Null
-            | Self::ConcurrentRead
-            | Self::ConcurrentWrite
-            | Self::ProtectedWrite => Ok(()),
+            Self::Exclusive => (0, 0, 0),
+            Self::Shared => (1, 0, 0),
+            Self::Null => (2, 0, 0),
+            Self::ConcurrentRead => (3, 0, 0),
+            Self::ConcurrentWrite => (4, 0, 0),
+            Self::ProtectedWrite => (5, 0, 0),
+            Self::Permits { n, capacity } => (6, n, capacity),
         }
+    }
+
+    fn check(self) -> Result<(), &'static str> {
+        if let Self::Permits { n, capacity } = self {
+            check_capacity(capacity)?;
+            if n == 0 || n > capacity {
+                return Err("the number of permits must be from 1 to the capacity");
+            }
+        }
+        Ok(())
     }
 }
 
@@ -192,6 +198,18 @@ pub enum Life {
         /// The time in milliseconds of agreed time, at most `FIXED_MS_MAX`.
         ms: u64,
     },
+}
+
+impl Life {
+    /// The life as one number, for hashes.
+    pub(super) const fn number(self) -> u64 {
+        match self {
+            Self::Lease { ttl_ms } => ttl_ms,
+            Self::Static => u64::MAX,
+            Self::Session => u64::MAX - 1,
+            Self::Fixed { ms } => u64::MAX / 2 + ms,
+        }
+    }
 }
 
 schema! { operations [

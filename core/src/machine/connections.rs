@@ -111,14 +111,14 @@ impl Machine {
             return Answer::Refused(Refusal::SessionGone);
         };
         let now = self.stamp;
-        let session = self.sessions.at_mut(at);
-        if let Some(connections) = &mut session.connections {
-            let grace = Duration::from_millis(connections.grace_ms.into());
-            // This also counts for an unknown server, since its keep-alive may still be on its way.
-            let until = connections.until_of(word.node).min(now.plus(grace));
-            session.deadline = connections.hear(word, until);
-            self.sessions.set_timer(at);
-        }
+        self.sessions.change(at, |session| {
+            if let Some(connections) = &mut session.connections {
+                let grace = Duration::from_millis(connections.grace_ms.into());
+                // This also counts for an unknown server, since its keep-alive may still be on its way.
+                let until = connections.until_of(word.node).min(now.plus(grace));
+                session.deadline = connections.hear(word, until);
+            }
+        });
         let end = self.grace.effective(self.sessions.at(at).deadline);
         Answer::KeptAlive {
             session: id,

@@ -29,7 +29,7 @@ impl Machine {
     pub fn most_contended(&self, count: usize) -> Vec<Contended> {
         let mut longest: Vec<(u32, &WaitQueue)> = Vec::with_capacity(count + 1);
         for (_, queue) in self.queues.iter_to(LINES_LOOKED_AT_MAX) {
-            let waiting = order::count(&self.entries, queue.entries);
+            let waiting = order::count(self.queues.entries(), queue.entries);
             let before = longest.partition_point(|(other, _)| *other >= waiting);
             if before < count {
                 longest.insert(before, (waiting, queue));
@@ -43,8 +43,8 @@ impl Machine {
 
     fn contended(&self, queue: &WaitQueue, waiting: u64) -> Contended {
         let lock = self.locks.at(queue.lock);
-        let mut holders = self.holders(lock).map(|(grant, _)| grant);
-        let mut lost = self.holders(lock).map(|(grant, _)| grant);
+        let mut holders = self.grants.holders(lock).map(|(grant, _)| grant);
+        let mut lost = self.grants.holders(lock).map(|(grant, _)| grant);
         let holder = holders.find(|grant| !grant.is_lost() && self.is_alive(grant));
         let holder =
             holder.or_else(|| lost.find(|grant| self.delay_left(grant, self.stamp).is_some()));

@@ -19,13 +19,10 @@ use super::hold::{Terms, Wanted};
 use super::holder_counts::{PackedMode, compatible, covers};
 use super::order::{self, Side};
 use super::queue_key::QueueKey;
-use super::state::{
-    Grant, Lock, Outcome, QueueEntry, Request, Session, Ticket, TicketAction, WaitQueue,
-};
+use super::state::{Grant, Outcome, QueueEntry, Request, Session, Ticket, TicketAction, WaitQueue};
 use super::table::Ref;
 use super::{Machine, Origin};
 use crate::config::Access;
-use crate::hash::hash64;
 use crate::ids::ZoneId;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -42,10 +39,6 @@ pub(super) enum ConversionStep {
     /// The grant gets more at once.
     More,
     Waits,
-}
-
-pub(super) fn conversion_hash(grant: Ref<Grant>) -> u64 {
-    hash64(&grant.raw().to_le_bytes())
 }
 
 impl Machine {
@@ -128,7 +121,7 @@ impl Machine {
     /// this one.
     fn forget_dead_conversion(&mut self, zone: ZoneId, convert: &Convert, events: &mut Vec<Event>) {
         let grant = self.living_grant(zone, &convert.parts.first().key, convert.fence);
-        let ticket = grant.ok().and_then(|at| self.conversion_of(at));
+        let ticket = grant.ok().and_then(|at| self.tickets.conversion_of(at));
         if let Some(dead) = ticket.filter(|at| !self.is_ticket_alive(self.tickets.at(*at))) {
             self.fail(dead, events);
             self.wake(true, events);
@@ -151,9 +144,12 @@ impl Machine {
         }
         let mut changes = Vec::with_capacity(convert.parts.count());
         for part in convert.parts.iter() {
-            let lock = self.lock_of(zone, part.key.as_bytes());
+            let lock = self.locks.named(zone, part.key.as_bytes());
             let lock = lock.ok_or(Refusal::NotHeld)?;
-            let old = self.packed_mode_of(grant, lock).ok_or(Refusal::NotHeld)?;
+            let old = self
+                .grants
+                .packed_mode_of(grant, lock)
+                .ok_or(Refusal::NotHeld)?;
             if let Some(refusal) = self.is_shared_otherwise(self.locks.at(lock), part.mode) {
                 return Err(refusal);
             }
@@ -167,32 +163,9 @@ impl Machine {
         Ok((grant, changes))
     }
 
-    /// The mode or permits with which a grant holds a lock.
-    pub(super) fn packed_mode_of(&self, grant: Ref<Grant>, lock: Ref<Lock>) -> Option<PackedMode> {
-        let mut holds = self.holds_of(self.grants.at(grant));
-        let hold = holds.find(|(_, hold)| hold.lock == lock);
-        hold.map(|(_, hold)| hold.packed_mode)
-    }
-
-    /// The ticket that converts a grant, even if its wait is over.
-    pub(super) fn conversion_of(&self, grant: Ref<Grant>) -> Option<Ref<Ticket>> {
-        let is_it = |at| self.tickets.at(at).converts() == Some(grant);
-        self.conversion_index.find(conversion_hash(grant), is_it)
-    }
-
     pub(super) fn is_being_converted(&self, grant: Ref<Grant>) -> bool {
-        let ticket = self.conversion_of(grant);
+        let ticket = self.tickets.conversion_of(grant);
         ticket.is_some_and(|at| self.is_ticket_alive(self.tickets.at(at)))
-    }
-
-    /// Adds the ticket of a conversion to the index by grant.
-    pub(super) fn index_conversion(&mut self, at: Ref<Ticket>) {
-        let tickets = &self.tickets;
-        let hash = |at| tickets.at(at).converts().map_or(0, conversion_hash);
-        if let Some(grant) = tickets.at(at).converts() {
-            self.conversion_index
-                .insert(conversion_hash(grant), at, hash);
-        }
     }
 
     /// Reduces a grant in place, and serves the claims that fit then.
@@ -200,12 +173,12 @@ impl Machine {
         let is_changed = |lock| changes.iter().any(|wanted| wanted.lock == lock);
         let mut next = self.grants.at(at).holds;
         while let Some(hold_at) = next {
-            let hold = self.holds.at_mut(hold_at);
-            let (lock, old) = (hold.lock, hold.packed_mode);
+            let hold = self.grants.hold(hold_at);
+            let lock = hold.lock;
             next = hold.next;
             if let Some(change) = changes.iter().find(|wanted| wanted.lock == lock) {
-                hold.packed_mode = change.packed_mode;
-                self.reshare(lock, old, change.packed_mode);
+                self.grants
+                    .set_mode(hold_at, change.packed_mode, &mut self.locks);
                 self.woken.push_back(lock);
             }
         }
@@ -249,7 +222,7 @@ impl Machine {
                 old: None,
             }
         };
-        let held = self.holds_of(grant);
+        let held = self.grants.holds_of(grant);
         let held = held.map(|(_, hold)| of_hold((hold.lock, hold.packed_mode)));
         let wanted: Vec<Wanted> = held.collect();
         let terms = Terms {
@@ -275,7 +248,7 @@ impl Machine {
     fn waits_for_it(&self, wanted: Wanted) -> Option<Vec<Blocker>> {
         let (lock, old) = (self.locks.at(wanted.lock), wanted.old?);
         let queue = self.queues.at(lock.queue?);
-        let front = self.entries.at(self.front_converting(queue)?);
+        let front = self.queues.entry(self.front_converting(queue)?);
         if let Some(n) = old.permits() {
             let is_stuck = self.is_stuck(front, n.into());
             return is_stuck.then(|| self.converter(front));
@@ -292,8 +265,8 @@ impl Machine {
 
     /// The first waiting conversion in a queue, except those that are being offered their locks.
     fn front_converting(&self, queue: &WaitQueue) -> Option<Ref<QueueEntry>> {
-        let front = self.front(queue);
-        front.filter(|at| self.entries.at(*at).old.is_some())
+        let front = self.queues.front(queue);
+        front.filter(|at| self.queues.entry(*at).old.is_some())
     }
 
     /// Whether the first waiting conversion could never get its permits. It cannot if they are not
@@ -301,7 +274,7 @@ impl Machine {
     /// `more` permits.
     fn is_stuck(&self, front: &QueueEntry, more: u64) -> bool {
         let queue = self.queues.at(front.queue);
-        let capacity = self.capacity(self.locks.at(queue.lock));
+        let capacity = self.locks.capacity(self.locks.at(queue.lock));
         let of = |packed_mode: PackedMode| packed_mode.permits().map(u64::from);
         let known = of(front.packed_mode)
             .zip(front.old.and_then(of))
@@ -316,13 +289,13 @@ impl Machine {
     /// It names one claim, since a search for all would walk the queue.
     pub(super) fn stuck_in_front(&self, ticket: &Ticket) -> Option<Vec<Blocker>> {
         ticket.converts()?;
-        self.entries_of(ticket).find_map(|(at, entry)| {
+        self.queues.entries_of(ticket).find_map(|(at, entry)| {
             let queue = self.queues.at(entry.queue);
-            if self.front(queue) != Some(at) || !self.is_stuck(entry, 0) {
+            if self.queues.front(queue) != Some(at) || !self.is_stuck(entry, 0) {
                 return None;
             }
-            let behind = order::beside(&self.entries, at, Side::After);
-            let behind = behind.map(|at| self.entries.at(at));
+            let behind = order::beside(self.queues.entries(), at, Side::After);
+            let behind = behind.map(|at| self.queues.entry(at));
             let behind = behind.filter(|entry| entry.old.is_some());
             Some(self.converter(behind.unwrap_or(entry)))
         })
@@ -338,7 +311,7 @@ impl Machine {
             Blocker {
                 holder: Bytes::copy_from_slice(self.holder_name(grant)),
                 fence: grant.fence,
-                mode: self.mode_of(lock, packed_mode),
+                mode: self.locks.mode_of(lock, packed_mode),
                 delay_ms: None,
             }
         });

@@ -238,11 +238,11 @@ impl Machine {
         if ticket.offered || ticket.wants_any() || !self.is_ticket_alive(ticket) {
             return Ok(());
         }
-        for ((at, _), wanted) in self.entries_of(ticket).zip(self.wanted_by(ticket)) {
+        for ((at, _), wanted) in self.queues.entries_of(ticket).zip(self.wanted_by(ticket)) {
             let edge = Edge {
                 queue_key: ticket.queue_key(),
                 wanted,
-                before: order::beside(&self.entries, at, Side::Before),
+                before: order::beside(self.queues.entries(), at, Side::Before),
                 passed: ticket.session().filter(|_| ticket.is_reentrant()),
                 converts: ticket.converts(),
                 from: Some(from),
@@ -260,7 +260,7 @@ impl Machine {
             return Ok(());
         }
         let lock = self.locks.at(wanted.lock);
-        for (grant, hold) in self.holders(lock) {
+        for (grant, hold) in self.grants.holders(lock) {
             search.visit()?;
             let stands = !compatible(hold.packed_mode, wanted.packed_mode)
                 && Some(hold.grant) != edge.converts
@@ -274,7 +274,7 @@ impl Machine {
                 shown: Blocker {
                     holder: Bytes::copy_from_slice(self.holder_name(grant)),
                     fence: grant.fence,
-                    mode: self.mode_of(lock, hold.packed_mode),
+                    mode: self.locks.mode_of(lock, hold.packed_mode),
                     delay_ms: None,
                 },
                 from,
@@ -296,7 +296,7 @@ impl Machine {
         let mut nearest = edge.before;
         loop {
             search.visit()?;
-            let entry = nearest.map(|at| self.entries.at(at));
+            let entry = nearest.map(|at| self.queues.entry(at));
             if let Some(newcomer) = newcomer
                 && nearest.is_none_or(|at| self.queue_key_at(at) < search.newcomer.queue_key)
             {
@@ -321,7 +321,9 @@ impl Machine {
                     shown: Blocker {
                         holder: Bytes::copy_from_slice(self.waiter_name(ticket)),
                         fence: Fence::default(),
-                        mode: self.mode_of(self.locks.at(wanted.lock), entry.packed_mode),
+                        mode: self
+                            .locks
+                            .mode_of(self.locks.at(wanted.lock), entry.packed_mode),
                         delay_ms: None,
                     },
                     from,
@@ -336,7 +338,7 @@ impl Machine {
                 };
                 search.choices_left = left;
             }
-            nearest = order::beside(&self.entries, at, Side::Before);
+            nearest = order::beside(self.queues.entries(), at, Side::Before);
         }
     }
 
@@ -348,7 +350,7 @@ impl Machine {
             shown: Blocker {
                 holder: Bytes::copy_from_slice(search.newcomer.name),
                 fence: Fence::default(),
-                mode: self.mode_of(lock, newcomer.packed_mode),
+                mode: self.locks.mode_of(lock, newcomer.packed_mode),
                 delay_ms: None,
             },
             from: edge.from,
@@ -363,10 +365,12 @@ impl Machine {
                 .at(wanted.lock)
                 .queue
                 .map(|at| self.queues.at(at));
-            let count = queue.map_or(0, |queue| order::count(&self.entries, queue.entries));
+            let count = queue.map_or(0, |queue| {
+                order::count(self.queues.entries(), queue.entries)
+            });
             let last = queue.zip(count.checked_sub(1));
-            let last =
-                last.and_then(|(queue, last)| order::nth(&self.entries, queue.entries, last));
+            let last = last
+                .and_then(|(queue, last)| order::nth(self.queues.entries(), queue.entries, last));
             last.is_some_and(|last| newcomer.queue_key < self.queue_key_at(last))
         })
     }
@@ -379,6 +383,6 @@ impl Machine {
     ) -> Option<Ref<QueueEntry>> {
         let queue = self.queues.at(self.locks.at(wanted.lock).queue?);
         let is_before = |entry: &QueueEntry| self.tickets.at(entry.ticket).queue_key() < queue_key;
-        order::last(&self.entries, queue.entries, is_before)
+        order::last(self.queues.entries(), queue.entries, is_before)
     }
 }

@@ -2,8 +2,7 @@
 
 use super::answer::{Answer, Event, Refusal, Table as Limited};
 use super::codec;
-use super::command::{Acquire, Client, Command, Force, Life, Mode, Operation, Write};
-use super::index::Hasher;
+use super::command::{Acquire, Client, Command, Force, Operation, Write};
 use super::level::Level;
 use super::parts::Parts;
 use super::state::{Numbered, Outcome, Request, Requester, Session};
@@ -48,12 +47,6 @@ impl RequestSource {
 /// Remembered answers are forgotten at whole seconds, so that an idle cluster needs at most one
 /// entry per second for it.
 const FORGET_STEP: u64 = 1_000_000_000;
-
-impl Hasher {
-    pub(super) fn request(self, zone: ZoneId, id: RequestId) -> u64 {
-        self.hash(zone, &id.get().to_le_bytes())
-    }
-}
 
 /// A hash of what makes two requests different. The wait does not count, because a retry may wait
 /// for a shorter time. Neither does the holder's name, since a retry may come from another address.
@@ -134,12 +127,7 @@ fn content_hash(command: &Command, scratch: &mut Vec<u8>) -> u64 {
 }
 
 fn put_claim(scratch: &mut Vec<u8>, acquire: &Acquire) {
-    let life = match acquire.life {
-        Life::Lease { ttl_ms } => ttl_ms,
-        Life::Static => u64::MAX,
-        Life::Session => u64::MAX - 1,
-        Life::Fixed { ms } => u64::MAX / 2 + ms,
-    };
+    let life = acquire.life.number();
     if !acquire.tolerates.is_empty() {
         let tags = acquire.tolerates.as_bytes();
         fixed(scratch, 21, &[number_of(tags.len())]);
@@ -153,10 +141,7 @@ fn put_claim(scratch: &mut Vec<u8>, acquire: &Acquire) {
     }
     if acquire.any.is_some() {
         // The available locks may have changed since, and the first one to try is random.
-        let modes = acquire
-            .parts
-            .iter()
-            .map(|part| 1 << numbers_of(part.mode).0);
+        let modes = acquire.parts.iter().map(|part| 1 << part.mode.numbers().0);
         let modes = modes.fold(0, |all: u64, mode: u64| all | mode);
         return fixed(scratch, 22, &[life, modes]);
     }
@@ -205,24 +190,11 @@ fn fixed(scratch: &mut Vec<u8>, kind: u8, numbers: &[u64]) {
 
 fn put_parts(scratch: &mut Vec<u8>, parts: &Parts) {
     for part in parts.iter() {
-        let (mode, n, capacity) = numbers_of(part.mode);
+        let (mode, n, capacity) = part.mode.numbers();
         let key = part.key.as_bytes();
         let numbers = [n.into(), capacity.into(), number_of(key.len())];
         fixed(scratch, mode, &numbers);
         scratch.extend_from_slice(key);
-    }
-}
-
-/// The number of a mode, with its permits and capacity.
-const fn numbers_of(mode: Mode) -> (u8, u32, u32) {
-    match mode {
-        Mode::Exclusive => (0, 0, 0),
-        Mode::Shared => (1, 0, 0),
-        Mode::Null => (2, 0, 0),
-        Mode::ConcurrentRead => (3, 0, 0),
-        Mode::ConcurrentWrite => (4, 0, 0),
-        Mode::ProtectedWrite => (5, 0, 0),
-        Mode::Permits { n, capacity } => (6, n, capacity),
     }
 }
 
@@ -329,10 +301,10 @@ impl Machine {
     ) -> Answer {
         let hash = content_hash(command, &mut self.scratch);
         let zone = command.zone;
-        if let Some(at) = self.request_of(zone, id) {
+        if let Some(at) = self.requests.named(zone, &id) {
             let request = self.requests.at(at);
             if request.forget_at <= self.stamp {
-                self.forget(at);
+                self.requests.forget(at);
             } else if request.hash != hash {
                 return Answer::Refused(Refusal::RequestIdReused);
             } else if self.is_late_copy(&request.outcome, command) {
@@ -347,22 +319,16 @@ impl Machine {
         if self.is_outdated(command) {
             return Answer::Refused(Refusal::Outdated);
         }
-        if self.zones.entry(zone).or_default().answers >= self.limits.answers {
+        if self.requests.answers_in(zone) >= self.limits.answers {
             return Answer::Refused(Refusal::Quota {
                 what: Limited::Answers,
             });
         }
-        let at = self.requests.insert(Request {
-            zone,
-            id,
-            hash,
-            outcome: Outcome::Open,
-            forget_at: ClusterTime::MAX,
-        });
+        let at = self.requests.insert(zone, id, hash);
         let (answer, outcome) = self.operate(origin, command, RequestSource::Key(at), events);
         let outcome = outcome.unwrap_or_else(|| Outcome::of(&answer));
         let bound = outcome.is_bound();
-        self.requests.at_mut(at).outcome = outcome.clone();
+        *self.requests.outcome_mut(at) = outcome.clone();
         if !bound {
             self.forget_later(at);
         }
@@ -380,11 +346,8 @@ impl Machine {
         let Some(at) = self.session_of(command.zone, id) else {
             return Answer::Refused(self.why_gone(command.zone, id));
         };
-        let session = self.sessions.at_mut(at);
-        if done_through > session.done_through {
-            session.done_through = done_through;
-            session.answers.retain(|answer| answer.seq > done_through);
-        }
+        self.sessions.confirm(at, done_through);
+        let session = self.sessions.at(at);
         if seq <= session.done_through {
             return Answer::Refused(Refusal::Forgotten);
         }
@@ -417,7 +380,7 @@ impl Machine {
         // The session may have closed itself.
         if self.session_of(command.zone, id) == Some(at) {
             let outcome = outcome.unwrap_or_else(|| Outcome::of(&answer));
-            let answers = &mut self.sessions.at_mut(at).answers;
+            let answers = self.sessions.answers_mut(at);
             let place = answers.partition_point(|answer| answer.seq < seq);
             let numbered = outcome.clone();
             answers.insert(place, Numbered { seq, hash, outcome });
@@ -487,12 +450,6 @@ impl Machine {
         }
     }
 
-    pub(super) fn request_of(&self, zone: ZoneId, id: RequestId) -> Option<Ref<Request>> {
-        let name = self.hasher.request(zone, id);
-        self.requests
-            .find(name, |request| request.zone == zone && request.id == id)
-    }
-
     /// Sets the answer for retries of a claim's request, because its ticket ended.
     pub(super) fn conclude(&mut self, requester: &Requester, outcome: Outcome) {
         let from = match requester {
@@ -509,9 +466,9 @@ impl Machine {
     pub(super) fn outcome_of(&mut self, from: RequestSource) -> Option<&mut Outcome> {
         match from {
             RequestSource::Anonymous => None,
-            RequestSource::Key(request) => Some(&mut self.requests.at_mut(request).outcome),
+            RequestSource::Key(request) => Some(self.requests.outcome_mut(request)),
             RequestSource::Session(session, seq) => {
-                let answers = &mut self.sessions.at_mut(session).answers;
+                let answers = self.sessions.answers_mut(session);
                 let found = answers.binary_search_by_key(&seq, |answer| answer.seq);
                 let answer = answers.get_mut(found.ok()?)?;
                 Some(&mut answer.outcome)
@@ -525,20 +482,6 @@ impl Machine {
         let forget_at = self.stamp.plus(Duration::from_millis(DEDUPE_MS)).as_nanos();
         let forget_at =
             ClusterTime::from_nanos(forget_at.div_ceil(FORGET_STEP).saturating_mul(FORGET_STEP));
-        self.requests.at_mut(at).forget_at = forget_at;
-        self.count_down(at);
-    }
-
-    /// Counts a request with a final answer among the remembered answers of its zone.
-    pub(super) fn count_down(&mut self, at: Ref<Request>) {
-        let zone = self.requests.at(at).zone;
-        self.requests.set_timer(at);
-        self.zones.entry(zone).or_default().answers += 1;
-    }
-
-    /// Forgets a remembered answer, because its time is over.
-    pub(super) fn forget(&mut self, at: Ref<Request>) {
-        let request = self.requests.remove(at);
-        self.zones.entry(request.zone).or_default().answers -= 1;
+        self.requests.keep_until(at, forget_at);
     }
 }

@@ -2,7 +2,7 @@
 //! different states.
 
 use super::answer::Event;
-use super::command::{CommandId, Life, Mode};
+use super::command::{CommandId, Mode};
 use super::{Form, Machine};
 use crate::config::ConfigVersion;
 use crate::entry::Entry;
@@ -77,15 +77,7 @@ impl Digest<'_> {
     }
 
     pub(super) fn mode(&mut self, mode: Mode) {
-        self.kind(match mode {
-            Mode::Exclusive => 1,
-            Mode::Shared => 2,
-            Mode::Null => 3,
-            Mode::ConcurrentRead => 4,
-            Mode::ConcurrentWrite => 5,
-            Mode::ProtectedWrite => 6,
-            Mode::Permits { .. } => 7,
-        });
+        self.kind(mode.numbers().0 + 1);
         if let Mode::Permits { n, capacity } = mode {
             self.number(u64::from(n));
             self.number(u64::from(capacity));
@@ -106,15 +98,6 @@ impl Digest<'_> {
         if let Some(delay_ms) = delay_ms {
             self.kind(9);
             self.number(delay_ms);
-        }
-    }
-
-    pub(super) fn life(&mut self, life: Life) {
-        match life {
-            Life::Lease { ttl_ms } => self.number(ttl_ms),
-            Life::Static => self.number(u64::MAX),
-            Life::Session => self.number(u64::MAX - 1),
-            Life::Fixed { ms } => self.number(u64::MAX / 2 + ms),
         }
     }
 

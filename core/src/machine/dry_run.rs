@@ -74,7 +74,7 @@ impl Machine {
     ) -> Result<DryRun, Refusal> {
         let zone = command.zone;
         let found = acquire.parts.iter();
-        let found = found.map(|part| self.lock_of(zone, part.key.as_bytes()));
+        let found = found.map(|part| self.locks.named(zone, part.key.as_bytes()));
         let found: Vec<Option<Ref<Lock>>> = found.collect();
         if let Some(session) = session.filter(|_| acquire.reentrant)
             && let Some(entered) = self.judge_reentry(session, &found, &acquire.parts)
@@ -146,7 +146,7 @@ impl Machine {
 
     /// Some of the grants that would end with a session.
     pub(super) fn ended_with(&self, session: Ref<Session>) -> Vec<Ref<Grant>> {
-        let grants = self.grants_at(self.sessions.at(session));
+        let grants = self.grants.of(self.sessions.at(session));
         let alive = grants.filter(|at| self.is_alive(self.grants.at(*at)));
         alive.take(BLOCKERS_SHOWN_MAX).collect()
     }
@@ -155,7 +155,9 @@ impl Machine {
     fn position_of(&self, queue_key: QueueKey, wanted: &[Wanted], any: bool) -> u64 {
         let before = wanted.iter().map(|wanted| {
             let last = self.last_before(queue_key, *wanted);
-            last.map_or(0, |at| u64::from(order::rank(&self.entries, at)) + 1)
+            last.map_or(0, |at| {
+                u64::from(order::rank(self.queues.entries(), at)) + 1
+            })
         });
         position_behind(before, any)
     }

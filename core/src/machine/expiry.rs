@@ -25,9 +25,8 @@ impl Machine {
             match work {
                 Work::Session(session) => self.strip(session, events),
                 Work::Queue(queue_at) => {
-                    let queue = self.queues.at_mut(queue_at);
-                    queue.in_work = false;
-                    self.woken.push_back(queue.lock);
+                    self.queues.set_in_work(queue_at, false);
+                    self.woken.push_back(self.queues.at(queue_at).lock);
                     self.wake(false, events);
                 }
             }
@@ -47,7 +46,7 @@ impl Machine {
                     self.end_session(session, Ending::Expired, events);
                 }
                 Due::Lease(grant) => {
-                    self.spend(self.keys_held(grant));
+                    self.spend(self.grants.keys_held(grant));
                     self.lose(grant, events);
                 }
                 Due::Ticket(ticket) => {
@@ -56,7 +55,7 @@ impl Machine {
                 }
                 Due::Answer(request) => {
                     self.spend(1);
-                    self.forget(request);
+                    self.requests.forget(request);
                 }
             }
             self.wake(false, events);

@@ -31,7 +31,7 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Answer {
         let (zone, key) = (command.zone, force.key.as_bytes());
-        if let Some(at) = self.lock_of(zone, key) {
+        if let Some(at) = self.locks.named(zone, key) {
             self.settle(at, events);
         }
         let (at, until) = match self.judge_force(zone, force) {
@@ -63,7 +63,7 @@ impl Machine {
         force: &Force,
     ) -> Result<(Ref<Grant>, Option<ClusterTime>), Refusal> {
         let Ok(at) = self.living_grant(zone, &force.key, force.fence) else {
-            let lock = self.lock_of(zone, force.key.as_bytes());
+            let lock = self.locks.named(zone, force.key.as_bytes());
             let lock = lock.map(|at| self.locks.at(at));
             let by = lock.map_or_else(Vec::new, |lock| self.holders_shown(lock));
             return Err(Refusal::FenceChanged { by });
@@ -123,7 +123,7 @@ impl Machine {
 
     /// Some holders of a lock, to show in a refusal.
     fn holders_shown(&self, lock: &Lock) -> Vec<Blocker> {
-        let holders = self.holders(lock).take(BLOCKERS_SOUGHT_MAX);
+        let holders = self.grants.holders(lock).take(BLOCKERS_SOUGHT_MAX);
         let alive = holders.filter(|(grant, _)| self.is_alive(grant));
         let shown = alive.take(BLOCKERS_SHOWN_MAX);
         shown

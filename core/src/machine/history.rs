@@ -381,7 +381,7 @@ impl Machine {
                 holder: machine.holder_name(grant),
                 cause,
             };
-            let holds = machine.holds_of(grant).map(|(_, hold)| hold);
+            let holds = machine.grants.holds_of(grant).map(|(_, hold)| hold);
             for hold in holds.filter(|hold| which(hold.lock)) {
                 machine.note_lock(history, &event, (hold.lock, hold.packed_mode));
             }
@@ -485,7 +485,11 @@ impl Machine {
         (lock, packed_mode): (Ref<Lock>, PackedMode),
     ) {
         let lock = self.locks.at(lock);
-        self.note_one(history, event, (&lock.key, self.mode_of(lock, packed_mode)));
+        self.note_one(
+            history,
+            event,
+            (&lock.key, self.locks.mode_of(lock, packed_mode)),
+        );
     }
 
     fn note_one(&self, history: &mut History, event: &ClaimEvent<'_>, (key, mode): (&[u8], Mode)) {

@@ -5,14 +5,12 @@ use super::answer::{self, Blocker, Event, Refusal};
 use super::command::{CommandId, Life};
 use super::history::What;
 use super::holder_counts::PackedMode;
-use super::index::Hasher;
 use super::key::Key;
-use super::list::{self, Link};
+use super::list::Link;
 use super::parts::{Part, Parts};
 use super::queue_key::QueueKey;
 use super::state::{
     Expiry, Grant, GrantState, Hold, Lock, Request, Session, Ticket, TicketAction, Told, User,
-    of_lock, of_session,
 };
 use super::table::Ref;
 use crate::ids::{Fence, ZoneId};
@@ -52,36 +50,15 @@ pub(super) struct Wanted {
     pub(super) old: Option<PackedMode>,
 }
 
-impl Hasher {
-    pub(super) fn fence(self, zone: ZoneId, fence: Fence) -> u64 {
-        self.hash(zone, &fence.get().to_le_bytes())
-    }
-}
-
 impl Machine {
-    /// The record of a lock that is held or waited for.
-    pub(super) fn lock_of(&self, zone: ZoneId, key: &[u8]) -> Option<Ref<Lock>> {
-        let name = self.hasher.hash(zone, key);
-        self.locks
-            .find(name, |lock| lock.zone == zone && *lock.key == *key)
-    }
-
-    /// Makes a record for a lock that has none.
-    pub(super) fn make_lock(&mut self, zone: ZoneId, key: &[u8]) -> Ref<Lock> {
-        self.locks.insert(Lock {
-            key: key.into(),
-            zone,
-            holders: None,
-            queue: None,
-            counts: None,
-        })
-    }
-
     /// The grant with this fence, if it has this key. It may be expired.
     pub(super) fn grant_of(&self, zone: ZoneId, key: &[u8], fence: Fence) -> Option<Ref<Grant>> {
         let at = self.grant_under(zone, fence)?;
         let has_key = |(_, hold): (_, &Hold)| *self.locks.at(hold.lock).key == *key;
-        self.holds_of(self.grants.at(at)).any(has_key).then_some(at)
+        self.grants
+            .holds_of(self.grants.at(at))
+            .any(has_key)
+            .then_some(at)
     }
 
     /// Like [`Self::grant_of`], but only if the grant has not expired. Otherwise returns the refusal.
@@ -98,22 +75,8 @@ impl Machine {
 
     /// The grant with this fence. It may be expired, but not lost.
     pub(super) fn grant_under(&self, zone: ZoneId, fence: Fence) -> Option<Ref<Grant>> {
-        let found = self.indexed_grant(zone, fence);
+        let found = self.grants.named(zone, &fence);
         found.filter(|at| !self.grants.at(*at).is_lost())
-    }
-
-    /// The grant with this fence, even if it was lost.
-    pub(super) fn indexed_grant(&self, zone: ZoneId, fence: Fence) -> Option<Ref<Grant>> {
-        let name = self.hasher.fence(zone, fence);
-        self.grants
-            .find(name, |grant| grant.fence == fence && grant.zone == zone)
-    }
-
-    /// The locks of a grant, in the order of their keys.
-    pub(super) fn holds_of(&self, grant: &Grant) -> impl Iterator<Item = (Ref<Hold>, &Hold)> {
-        let and_record = |at| (at, self.holds.at(at));
-        let first = grant.holds.map(and_record);
-        core::iter::successors(first, move |(_, hold)| hold.next.map(and_record))
     }
 
     /// Whether the grant has not expired, or its lock delay if it was lost. Everything that asks
@@ -148,7 +111,7 @@ impl Machine {
         let (expiry, requests) = (self.expiry_of(&terms, at), terms.told);
         let is_reserved = terms.is_reserved;
         let entered = u16::from(terms.reentrant);
-        let inserted = self.grants.insert(Grant {
+        let grant = Grant {
             fence,
             since: self.stamp,
             state: if requests.is_empty() {
@@ -163,11 +126,10 @@ impl Machine {
             entered,
             delay_ms: terms.delay_ms,
             user: terms.user,
-        });
-        self.count_locks(terms.user, wanted.len());
+        };
+        let inserted = self.grants.insert(grant, &mut self.sessions);
         assert!(inserted == at, "a record has the name that was foretold");
-        self.enlist(at);
-        let mut next = None;
+        self.users.count(terms.user, wanted.len());
         for Wanted {
             lock, packed_mode, ..
         } in wanted.iter().rev().copied()
@@ -177,9 +139,9 @@ impl Machine {
                 is_its_own || self.fits(self.locks.at(lock), packed_mode, None),
                 "no two incompatible grants exist"
             );
-            next = Some(self.hold(at, lock, packed_mode, next));
+            self.grants
+                .add_hold(at, (lock, packed_mode), &mut self.locks, &self.queues);
         }
-        self.grants.at_mut(at).holds = next;
         self.note_grant(at, What::Granted, None);
         at
     }
@@ -206,102 +168,32 @@ impl Machine {
         }
     }
 
-    fn hold(
-        &mut self,
-        grant: Ref<Grant>,
-        lock: Ref<Lock>,
-        packed_mode: PackedMode,
-        next: Option<Ref<Hold>>,
-    ) -> Ref<Hold> {
-        let at = self.holds.insert(Hold {
-            grant,
-            lock,
-            beside: Link::alone(self.holds.vacant()),
-            next,
-            packed_mode,
-        });
-        self.enlist_hold(at);
-        at
-    }
-
-    /// Adds a new grant, which has the highest fence so far, to the timers and to its session.
-    pub(super) fn enlist(&mut self, at: Ref<Grant>) {
-        if self.grants.at(at).deadline() < ClusterTime::MAX {
-            self.grants.set_timer(at);
-        }
-        if let Some(session) = self.grants.at(at).session() {
-            let first = self.sessions.at(session).grants;
-            let first = list::push_back(self.grants.table_mut(), first, at, of_session);
-            self.sessions.at_mut(session).grants = Some(first);
-        }
-    }
-
-    /// Adds a hold of the newest grant to the holders of its lock, at the end.
-    pub(super) fn enlist_hold(&mut self, at: Ref<Hold>) {
-        let hold = self.holds.at(at);
-        let lock_at = hold.lock;
-        self.take(lock_at, hold.packed_mode);
-        let lock = self.locks.at_mut(lock_at);
-        lock.holders = Some(list::push_back(&mut self.holds, lock.holders, at, of_lock));
-        self.zones.entry(lock.zone).or_default().holds += 1;
-        self.index_entry(at);
-    }
-
     /// Ends a grant and its conversion, and marks its locks for [`Self::wake`], which the caller
     /// must then call.
     pub(super) fn end(&mut self, at: Ref<Grant>, events: &mut Vec<Event>) {
         self.disown(at, events);
         let user = self.grants.at(at).user;
         if user.is_some() {
-            self.discount_locks(user, self.keys_held(at));
+            self.users.discount(user, self.grants.keys_held(at));
         }
-        let grant = self.grants.remove(at);
-        let mut next = grant.holds;
-        while let Some(at) = next {
-            next = self.let_go(at);
-        }
+        let freed = |lock| self.woken.push_back(lock);
+        self.grants.remove(at, &mut self.locks, freed);
     }
 
     /// Takes a grant from its holder, although its locks are not free yet. Its conversion ends.
     pub(super) fn disown(&mut self, at: Ref<Grant>, events: &mut Vec<Event>) {
-        if let Some(ticket) = self.conversion_of(at) {
+        if let Some(ticket) = self.tickets.conversion_of(at) {
             self.end_ticket(ticket, Refusal::NotHeld, events);
         }
-        self.forget_entries(at);
-        self.grants.stop_timer(at);
-        let grant = self.grants.at(at);
-        let (session, request) = (grant.session(), grant.request);
-        if let Some(session) = session {
-            self.leave_session(at, session);
-        }
-        if let Some(request) = request {
+        self.grants.disown(at, &mut self.sessions);
+        if let Some(request) = self.grants.at(at).request {
             self.forget_later(request);
         }
-    }
-
-    /// Releases one lock of a grant that ends. Returns the next hold.
-    fn let_go(&mut self, at: Ref<Hold>) -> Option<Ref<Hold>> {
-        let hold = self.holds.at(at);
-        let lock_at = hold.lock;
-        self.give(lock_at, hold.packed_mode);
-        let lock = self.locks.at_mut(lock_at);
-        let Some(first) = lock.holders else {
-            panic!("a hold is among the holders of its lock");
-        };
-        lock.holders = list::unlink(&mut self.holds, first, at, of_lock);
-        self.zones.entry(lock.zone).or_default().holds -= 1;
-        self.woken.push_back(lock_at);
-        self.holds.remove(at).next
     }
 
     /// Subtracts the keys of a claim from what this entry may still do.
     pub(super) const fn spend(&mut self, keys: usize) {
         self.budget.spend(keys);
-    }
-
-    /// The number of locks of a grant.
-    pub(super) fn keys_held(&self, at: Ref<Grant>) -> usize {
-        self.holds_of(self.grants.at(at)).count()
     }
 
     /// Serves the queues of all marked locks, whose holders or waiters have changed. Each claim
@@ -317,37 +209,8 @@ impl Machine {
             if let Some(queue) = lock.queue {
                 self.serve(queue, dead_are_free, events);
             }
-            self.tidy_up(lock_at);
+            self.locks.tidy_up(lock_at, &mut self.queues);
         }
-    }
-
-    /// Removes empty records: a queue without entries, and a lock that is not used.
-    pub(super) fn tidy_up(&mut self, lock_at: Ref<Lock>) {
-        if let Some(queue_at) = self.locks.at(lock_at).queue {
-            let queue = self.queues.at(queue_at);
-            if queue.entries.is_none() && !queue.in_work {
-                self.queues.remove(queue_at);
-                self.locks.at_mut(lock_at).queue = None;
-            }
-        }
-        self.drop_capacity(lock_at);
-        let lock = self.locks.at(lock_at);
-        if lock.holders.is_none() && lock.queue.is_none() {
-            self.locks.remove(lock_at);
-        }
-    }
-
-    /// The holders of a lock, in the order of their fences. Some may be expired.
-    pub(super) fn holders(&self, lock: &Lock) -> impl Iterator<Item = (&Grant, &Hold)> {
-        let first = lock.holders;
-        core::iter::successors(first, move |at| {
-            let next = self.holds.at(*at).beside.next;
-            (Some(next) != first).then_some(next)
-        })
-        .map(|at| {
-            let hold = self.holds.at(at);
-            (self.grants.at(hold.grant), hold)
-        })
     }
 
     /// Some of the holders that block a claim, except the grant that it converts. Locks that the
@@ -360,7 +223,7 @@ impl Machine {
     ) -> Vec<Blocker> {
         let mut shown: Vec<Blocker> = Vec::new();
         let held = wanted.filter(|wanted| !self.is_first(queue_key, *wanted));
-        let sought = held.flat_map(|wanted| self.holders(self.locks.at(wanted.lock)));
+        let sought = held.flat_map(|wanted| self.grants.holders(self.locks.at(wanted.lock)));
         let others = sought.filter(|(_, hold)| Some(hold.grant) != converts);
         for (grant, hold) in others.take(BLOCKERS_SOUGHT_MAX) {
             let is_shown = shown.iter().any(|other| other.fence == grant.fence);
@@ -382,7 +245,7 @@ impl Machine {
         Blocker {
             holder: Bytes::copy_from_slice(self.holder_name(grant)),
             fence: grant.fence,
-            mode: self.mode_of(lock, hold.packed_mode),
+            mode: self.locks.mode_of(lock, hold.packed_mode),
             delay_ms: self.delay_left(grant, now).map(millis),
         }
     }
@@ -390,8 +253,8 @@ impl Machine {
     /// Whether no claim waits for this lock before `queue_key`, which belongs to a new or a waiting
     /// claim.
     pub(super) fn is_in_front(&self, queue_key: QueueKey, lock: Ref<Lock>) -> bool {
-        let queue = self.locks.at(lock).queue.map(|queue| self.queues.at(queue));
-        let front = queue.and_then(|queue| self.front(queue));
+        let queue = self.queues.of(self.locks.at(lock));
+        let front = queue.and_then(|queue| self.queues.front(queue));
         front.is_none_or(|front| queue_key <= self.queue_key_at(front))
     }
 
@@ -424,12 +287,12 @@ impl Machine {
 
     /// The locks of a grant, with their modes.
     pub(super) fn parts_held(&self, at: Ref<Grant>) -> Parts {
-        let held = self.holds_of(self.grants.at(at));
+        let held = self.grants.holds_of(self.grants.at(at));
         Parts::sorted(held.map(|(_, hold)| {
             let lock = self.locks.at(hold.lock);
             Part {
                 key: Key::copied(&lock.key),
-                mode: self.mode_of(lock, hold.packed_mode),
+                mode: self.locks.mode_of(lock, hold.packed_mode),
             }
         }))
     }

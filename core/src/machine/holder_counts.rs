@@ -20,7 +20,6 @@
 use super::Machine;
 use super::command::Mode;
 use super::state::Lock;
-use super::table::Ref;
 use crate::limits::PERMITS_MAX;
 
 /// The number of modes.
@@ -209,7 +208,7 @@ impl HolderCounts {
     }
 
     /// Returns true if the record is no longer needed.
-    fn remove(&mut self, packed_mode: PackedMode) -> bool {
+    pub(super) fn remove(&mut self, packed_mode: PackedMode) -> bool {
         let n = u64::from(packed_mode.permits().unwrap_or(1));
         self.count(packed_mode, |count| count.checked_sub(n));
         match self {
@@ -269,19 +268,6 @@ impl Conversions {
 }
 
 impl Machine {
-    /// The capacity of a lock that is shared by permits. `None` if it is not.
-    pub(super) fn capacity(&self, lock: &Lock) -> Option<u32> {
-        match self.holder_counts.at(lock.counts?) {
-            HolderCounts::Permits { capacity, .. } => Some(*capacity),
-            HolderCounts::Modes(_) => None,
-        }
-    }
-
-    /// The mode of a hold or a queue entry of this lock.
-    pub(super) fn mode_of(&self, lock: &Lock, packed_mode: PackedMode) -> Mode {
-        packed_mode.mode(self.capacity(lock))
-    }
-
     /// Whether the first claim of a queue could get the lock, or a holder `packed_mode` instead of its
     /// `old` one.
     pub(super) fn fits(
@@ -290,89 +276,12 @@ impl Machine {
         packed_mode: PackedMode,
         old: Option<PackedMode>,
     ) -> bool {
-        match lock.counts {
-            Some(counts) => self.holder_counts.at(counts).has_room_for(packed_mode, old),
+        match self.locks.counts(lock) {
+            Some(counts) => counts.has_room_for(packed_mode, old),
             None => {
-                let is_its_own = old.is_some() || !self.is_taken(lock);
+                let is_its_own = old.is_some() || !self.queues.is_taken(lock);
                 is_its_own || compatible(PackedMode::EXCLUSIVE, packed_mode)
             }
-        }
-    }
-
-    /// Whether the lock is held, or offered to a claim. An offered lock is reserved.
-    pub(super) fn is_taken(&self, lock: &Lock) -> bool {
-        let queue = lock.queue.map(|queue| self.queues.at(queue));
-        lock.holders.is_some() || queue.is_some_and(|queue| queue.offered > 0)
-    }
-
-    /// Whether the lock is held or waited for. Then it is fixed how it is shared.
-    pub(super) fn is_used(&self, lock: &Lock) -> bool {
-        let waits = lock
-            .queue
-            .is_some_and(|queue| self.queues.at(queue).entries.is_some());
-        lock.holders.is_some() || waits
-    }
-
-    /// Counts a new holder, or a claim that is offered the lock. It must be called before that one
-    /// is added to the holders or to the offered part of the queue.
-    pub(super) fn take(&mut self, lock_at: Ref<Lock>, packed_mode: PackedMode) {
-        let lock = self.locks.at(lock_at);
-        let at = match lock.counts {
-            Some(at) => at,
-            None if packed_mode == PackedMode::EXCLUSIVE => return,
-            None => {
-                let at = self
-                    .holder_counts
-                    .insert(HolderCounts::beside(self.is_taken(lock)));
-                self.locks.at_mut(lock_at).counts = Some(at);
-                at
-            }
-        };
-        self.holder_counts.at_mut(at).add(packed_mode);
-    }
-
-    /// Removes a holder or an offer from the counts.
-    pub(super) fn give(&mut self, lock_at: Ref<Lock>, packed_mode: PackedMode) {
-        let Some(at) = self.locks.at(lock_at).counts else {
-            return;
-        };
-        if self.holder_counts.at_mut(at).remove(packed_mode) {
-            self.holder_counts.remove(at);
-            self.locks.at_mut(lock_at).counts = None;
-        }
-    }
-
-    /// Changes the mode of a holder.
-    pub(super) fn reshare(&mut self, lock_at: Ref<Lock>, old: PackedMode, new: PackedMode) {
-        if self.locks.at(lock_at).counts.is_none() {
-            let at = self.holder_counts.insert(HolderCounts::beside(true));
-            self.locks.at_mut(lock_at).counts = Some(at);
-        }
-        self.take(lock_at, new);
-        self.give(lock_at, old);
-    }
-
-    /// Sets the capacity of a lock that is unused or shared by permits.
-    pub(super) fn set_capacity(&mut self, lock_at: Ref<Lock>, capacity: u32) {
-        let lock = self.locks.at_mut(lock_at);
-        match lock.counts.map(|at| self.holder_counts.at_mut(at)) {
-            Some(HolderCounts::Permits { capacity: now, .. }) => *now = capacity,
-            Some(HolderCounts::Modes(_)) => panic!("the first claim decides how a lock is shared"),
-            None => {
-                lock.counts = Some(
-                    self.holder_counts
-                        .insert(HolderCounts::of_permits(capacity)),
-                )
-            }
-        }
-    }
-
-    /// Removes the capacity of a lock that is not used any more.
-    pub(super) fn drop_capacity(&mut self, lock_at: Ref<Lock>) {
-        let lock = self.locks.at(lock_at);
-        if let Some(at) = lock.counts.filter(|_| !self.is_used(lock)) {
-            self.holder_counts.remove(at);
-            self.locks.at_mut(lock_at).counts = None;
         }
     }
 }

@@ -50,10 +50,13 @@ pub(super) fn push_back<T: Clone>(
 /// Removes `at` from the ring that begins at `first`. Returns the first of the remaining records.
 pub(super) fn unlink<T: Clone>(
     table: &mut Table<T>,
-    first: Ref<T>,
+    first: Option<Ref<T>>,
     at: Ref<T>,
     ring: Ring<T>,
 ) -> Option<Ref<T>> {
+    let Some(first) = first else {
+        panic!("a record is in the ring that it leaves");
+    };
     let Link { prev, next } = *ring(table.at_mut(at));
     *ring(table.at_mut(at)) = Link::alone(at);
     if next == at {
@@ -63,4 +66,12 @@ pub(super) fn unlink<T: Clone>(
     ring(table.at_mut(prev)).next = next;
     ring(table.at_mut(next)).prev = prev;
     Some(if first == at { next } else { first })
+}
+
+/// The records of the ring that begins at `first`.
+pub(super) fn members<T>(
+    first: Option<Ref<T>>,
+    next: impl Fn(Ref<T>) -> Option<Ref<T>>,
+) -> impl Iterator<Item = Ref<T>> {
+    core::iter::successors(first, move |at| next(*at).filter(|at| Some(*at) != first))
 }

@@ -33,7 +33,7 @@ impl Machine {
                 grant.and_then(|grant| self.locks_held(grant).find(is_other))
             }
             Found::Ticket(id) => {
-                let ticket = self.ticket_of(zone, id).map(|at| self.tickets.at(at));
+                let ticket = self.tickets.named(zone, &id).map(|at| self.tickets.at(at));
                 ticket.and_then(|ticket| self.locks_wanted(ticket).find(is_other))
             }
             Found::Session(id) => {
@@ -41,7 +41,7 @@ impl Machine {
                 session.and_then(|session| {
                     let held = self.grants_of(session);
                     let held = held.flat_map(|grant| self.locks_held(grant));
-                    let wanted = self.tickets_asked(session);
+                    let wanted = self.tickets.of(session);
                     let wanted = wanted.flat_map(|ticket| self.locks_wanted(ticket));
                     held.chain(wanted).find(is_other)
                 })
@@ -78,7 +78,7 @@ impl Machine {
     }
 
     fn locks_held(&self, grant: &Grant) -> impl Iterator<Item = &[u8]> {
-        let holds = self.holds_of(grant);
+        let holds = self.grants.holds_of(grant);
         holds.map(|(_, hold)| &*self.locks.at(hold.lock).key)
     }
 

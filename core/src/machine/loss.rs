@@ -79,10 +79,10 @@ impl Machine {
         let until = self.stamp.plus(delay_of(grant));
         let holder = self.holder_name(grant).into();
         self.disown(at, events);
-        let grant = self.grants.at_mut(at);
-        (grant.state, grant.holder) = (GrantState::Lost { until }, holder);
-        (grant.request, grant.entered) = (None, 0);
-        self.grants.set_timer(at);
+        self.grants.change(at, |grant| {
+            (grant.state, grant.holder) = (GrantState::Lost { until }, holder);
+            (grant.request, grant.entered) = (None, 0);
+        });
     }
 
     fn tell_lost(&self, at: Ref<Grant>, loss: Loss, events: &mut Vec<Event>) {
@@ -99,7 +99,7 @@ impl Machine {
 
     /// The keys of a grant, in canonical order.
     pub(super) fn keys_of(&self, grant: &Grant) -> Vec<Key> {
-        let keys = self.holds_of(grant);
+        let keys = self.grants.holds_of(grant);
         let keys = keys.map(|(_, hold)| Key::copied(&self.locks.at(hold.lock).key));
         keys.collect()
     }

@@ -11,7 +11,6 @@ use super::answer::{Answer, Refusal, Table as Limited};
 use super::command::{Command, Write};
 use super::parts::Parts;
 use super::state::LockMetadata;
-use super::table::Ref;
 use super::tags::Tags;
 use super::{Machine, Origin};
 use crate::ids::{Fence, Version, ZoneId};
@@ -40,18 +39,13 @@ pub struct CardView {
     pub taints: Tags,
 }
 
-/// A change of the data on a lock.
-#[derive(Debug)]
-pub(super) struct Change {
-    old: Option<Ref<LockMetadata>>,
-    new: LockMetadata,
-    /// The size of all data in the zone after the change.
-    written: usize,
-}
-
 impl LockMetadata {
-    /// The size that counts towards the zone's limit.
-    pub(super) fn len(&self) -> usize {
+    /// The size that counts towards the zone's limit. It is zero if there is neither data nor a
+    /// gate, so that nothing needs to be stored.
+    pub(super) fn size(&self) -> usize {
+        if self.is_blank() && self.gate == Fence::default() {
+            return 0;
+        }
         let texts = [&self.key, &self.value, &self.labels, &self.taints];
         CARD_BYTES + texts.iter().map(|text| text.len()).sum::<usize>()
     }
@@ -73,11 +67,6 @@ impl LockMetadata {
     /// Whether there is no data. There may still be a gate.
     pub(super) fn is_blank(&self) -> bool {
         self.value.is_empty() && self.labels.is_empty() && self.taints.is_empty()
-    }
-
-    /// Whether there is neither data nor a gate, so that nothing needs to be stored.
-    fn is_empty(&self) -> bool {
-        self.is_blank() && self.gate == Fence::default()
     }
 
     /// The record after a write.
@@ -111,22 +100,13 @@ impl LockMetadata {
 }
 
 impl Machine {
-    /// The data on a lock, if there is any.
-    pub(super) fn card_of(&self, zone: ZoneId, key: &[u8]) -> Option<Ref<LockMetadata>> {
-        let name = self.hasher.hash(zone, key);
-        self.cards
-            .find(name, |card| card.zone == zone && *card.key == *key)
-    }
-
     /// Refuses a claim for a tainted lock if the claim does not tolerate the taints.
     pub(super) fn is_kept_out(&self, zone: ZoneId, parts: &Parts, by: &Tags) -> Option<Refusal> {
-        if self.cards.len() == 0 {
+        if self.metadata.len() == 0 {
             return None;
         }
-        let cards = parts.iter().filter_map(|part| {
-            let card = self.card_of(zone, part.key.as_bytes())?;
-            Some(self.cards.at(card))
-        });
+        let keys = parts.iter().map(|part| part.key.as_bytes());
+        let cards = keys.filter_map(|key| self.metadata.on(zone, key));
         let mut tainted = cards.filter(|card| !by.tolerate(&card.taints));
         tainted.next().map(|card| Refusal::Tainted {
             taints: Tags::copied(&card.taints),
@@ -135,13 +115,13 @@ impl Machine {
 
     /// Writes data on a lock, if it has the version that the writer expects.
     pub(super) fn write(&mut self, origin: Origin, command: &Command, write: &Write) -> Answer {
-        let change = match self.judge_write(origin, command.zone, write) {
-            Ok(change) => change,
+        let new = match self.judge_write(origin, command.zone, write) {
+            Ok(new) => new,
             Err(refusal) => return Answer::Refused(refusal),
         };
-        let old = change.old.map(|at| self.cards.at(at).version);
-        let version = change.new.version;
-        self.put_card(change);
+        let old = self.metadata.on(new.zone, &new.key).map(|old| old.version);
+        let version = new.version;
+        self.metadata.put(new);
         if old.unwrap_or_default().max(version) > Version::default() {
             self.note_written(command, write);
         }
@@ -154,12 +134,12 @@ impl Machine {
         origin: Origin,
         zone: ZoneId,
         write: &Write,
-    ) -> Result<Change, Refusal> {
+    ) -> Result<LockMetadata, Refusal> {
         let key = write.key.as_bytes();
         if let Some(fence) = write.fence {
             self.living_grant(zone, &write.key, fence)?;
         }
-        let (old, card) = self.card_or_blank(zone, key);
+        let card = self.card_or_blank(zone, key);
         let now = card.version;
         if write.expect.is_some_and(|expect| expect != now) {
             return Err(Refusal::VersionMoved { now });
@@ -170,53 +150,21 @@ impl Machine {
         } else {
             origin.version()
         };
-        self.change_card(old, LockMetadata { version, ..card })
+        self.within_quota(LockMetadata { version, ..card })
     }
 
     /// A copy of the data on a lock, to be changed.
-    pub(super) fn card_or_blank(
-        &self,
-        zone: ZoneId,
-        key: &[u8],
-    ) -> (Option<Ref<LockMetadata>>, LockMetadata) {
-        let found = self.card_of(zone, key);
-        let card = found.map(|at| self.cards.at(at).clone());
-        (
-            found,
-            card.unwrap_or_else(|| LockMetadata::blank(zone, key)),
-        )
+    pub(super) fn card_or_blank(&self, zone: ZoneId, key: &[u8]) -> LockMetadata {
+        let card = self.metadata.on(zone, key).cloned();
+        card.unwrap_or_else(|| LockMetadata::blank(zone, key))
     }
 
-    /// Prepares to replace the data on a lock, if the zone has room for the new data.
-    pub(super) fn change_card(
-        &self,
-        old: Option<Ref<LockMetadata>>,
-        new: LockMetadata,
-    ) -> Result<Change, Refusal> {
-        let len = if new.is_empty() { 0 } else { new.len() };
-        let old_len = old.map_or(0, |at| self.cards.at(at).len());
-        let written = self.zones.get(&new.zone).map_or(0, |zone| zone.written);
-        let written = written - old_len + len;
-        if len > old_len && written > self.limits.cards {
-            let what = Limited::Cards;
-            return Err(Refusal::Quota { what });
-        }
-        Ok(Change { old, new, written })
-    }
-
-    /// Stores the new data, or removes the record if it is empty.
-    pub(super) fn put_card(&mut self, change: Change) {
-        let Change { old, new, written } = change;
-        self.zones.entry(new.zone).or_default().written = written;
-        match old {
-            Some(at) if new.is_empty() => {
-                self.cards.remove(at);
-            }
-            Some(at) => *self.cards.at_mut(at) = new,
-            None if new.is_empty() => {}
-            None => {
-                self.cards.insert(new);
-            }
-        }
+    /// Returns the new data for a lock, if the zone has room for it.
+    pub(super) fn within_quota(&self, new: LockMetadata) -> Result<LockMetadata, Refusal> {
+        let (has_room, what) = (
+            self.metadata.has_room_for(&new, self.limits.cards),
+            Limited::Cards,
+        );
+        has_room.then_some(new).ok_or(Refusal::Quota { what })
     }
 }

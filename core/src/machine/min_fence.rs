@@ -10,7 +10,6 @@
 use super::Machine;
 use super::answer::{Answer, Refusal};
 use super::key::Key;
-use super::metadata::Change;
 use super::state::LockMetadata;
 use crate::ids::{Fence, ZoneId};
 
@@ -18,8 +17,8 @@ impl Machine {
     /// Lets a fence pass if no higher one has passed. Without a fence it removes the gate.
     pub(super) fn pass_gate(&mut self, zone: ZoneId, key: &Key, fence: Option<Fence>) -> Answer {
         match self.judge_pass(zone, key, fence) {
-            Ok(change) => {
-                self.put_card(change);
+            Ok(new) => {
+                self.metadata.put(new);
                 let gate = fence.unwrap_or_default();
                 Answer::Passed { gate }
             }
@@ -33,8 +32,8 @@ impl Machine {
         zone: ZoneId,
         key: &Key,
         fence: Option<Fence>,
-    ) -> Result<Change, Refusal> {
-        let (old, card) = self.card_or_blank(zone, key.as_bytes());
+    ) -> Result<LockMetadata, Refusal> {
+        let card = self.card_or_blank(zone, key.as_bytes());
         if let Some(fence) = fence {
             // A fence above all granted ones would keep out every holder.
             let given = self.zones.get(&zone).map(|zone| zone.fence);
@@ -46,6 +45,6 @@ impl Machine {
             }
         }
         let gate = fence.unwrap_or_default();
-        self.change_card(old, LockMetadata { gate, ..card })
+        self.within_quota(LockMetadata { gate, ..card })
     }
 }

@@ -4,23 +4,31 @@
 use super::index::{Hasher, Index};
 use super::table::{Ref, Table};
 use super::timers::Timers;
+use crate::ids::ZoneId;
+use core::borrow::{Borrow, BorrowMut};
 
 mod records;
 
-/// A record with a name.
+/// A record with a name that is unique in its zone.
 pub(super) trait Named: Clone {
+    type Name: Eq + ?Sized;
     /// The order of the timers: a time, and then a name, so that there are no ties. Records that
     /// never become due have none.
     type Due: Ord;
 
-    /// The hash of the name. `None` if the record is not found by it any more.
-    fn name(&self, hasher: Hasher) -> Option<u64>;
+    fn hash(hasher: Hasher, zone: ZoneId, name: &Self::Name) -> u64;
 
-    /// Whether another record has the same name.
-    fn has_name_of(&self, other: &Self) -> bool;
+    /// The zone and the name. `None` if the record is not found by them any more.
+    fn name(&self) -> Option<(ZoneId, &Self::Name)>;
 
     /// When the record becomes due, if it has a timer.
     fn due(&self) -> Self::Due;
+}
+
+fn hash_of<T: Named>(hasher: Hasher, record: &T) -> Option<u64> {
+    record
+        .name()
+        .map(|(zone, name)| T::hash(hasher, zone, name))
 }
 
 /// A table with an index of the records' names, and with timers for some of the records.
@@ -58,13 +66,8 @@ impl<T> NamedTable<T> {
         self.timers.first()
     }
 
-    pub(super) fn has_timer(&self, at: Ref<T>) -> bool {
-        self.timers.has(at)
-    }
-
-    /// The number of records that have a timer.
-    pub(super) const fn timed(&self) -> usize {
-        self.timers.len()
+    pub(super) const fn hasher(&self) -> Hasher {
+        self.hasher
     }
 
     /// The records alone.
@@ -74,6 +77,18 @@ impl<T> NamedTable<T> {
 
     /// The records alone, for rings and snapshots, which change neither names nor times.
     pub(super) const fn table_mut(&mut self) -> &mut Table<T> {
+        &mut self.table
+    }
+}
+
+impl<T> Borrow<Table<T>> for NamedTable<T> {
+    fn borrow(&self) -> &Table<T> {
+        &self.table
+    }
+}
+
+impl<T> BorrowMut<Table<T>> for NamedTable<T> {
+    fn borrow_mut(&mut self) -> &mut Table<T> {
         &mut self.table
     }
 }
@@ -102,9 +117,10 @@ impl<T: Named> NamedTable<T> {
         self.table.iter()
     }
 
-    /// Finds a record by the hash of its name.
-    pub(super) fn find(&self, name: u64, mut is_it: impl FnMut(&T) -> bool) -> Option<Ref<T>> {
-        self.index.find(name, |at| is_it(self.table.at(at)))
+    /// The record with this name.
+    pub(super) fn named(&self, zone: ZoneId, name: &T::Name) -> Option<Ref<T>> {
+        let is_it = |at| self.table.at(at).name() == Some((zone, name));
+        self.index.find(T::hash(self.hasher, zone, name), is_it)
     }
 
     /// The reference that the next record gets.
@@ -113,11 +129,11 @@ impl<T: Named> NamedTable<T> {
     }
 
     pub(super) fn insert(&mut self, record: T) -> Ref<T> {
-        let name = record.name(self.hasher);
+        let name = hash_of(self.hasher, &record);
         let at = self.table.insert(record);
         if let Some(name) = name {
             let (table, hasher) = (&self.table, self.hasher);
-            let rehash = |at| table.at(at).name(hasher).unwrap_or_default();
+            let rehash = |at| hash_of(hasher, table.at(at)).unwrap_or_default();
             self.index.insert(name, at, rehash);
         }
         at
@@ -131,7 +147,7 @@ impl<T: Named> NamedTable<T> {
 
     /// Removes the record from the index. It stays, and must not have a name from then on.
     pub(super) fn forget_name(&mut self, at: Ref<T>) {
-        if let Some(name) = self.table.at(at).name(self.hasher) {
+        if let Some(name) = hash_of(self.hasher, self.table.at(at)) {
             self.index.remove(name, at);
         }
     }
@@ -151,17 +167,25 @@ impl<T: Named> NamedTable<T> {
     #[must_use]
     pub(super) fn rebuild_index(&mut self) -> bool {
         let (table, hasher) = (&self.table, self.hasher);
-        let name = |record: &T| record.name(hasher);
-        let index = Index::of_table(table, name, T::has_name_of);
+        let name = |record: &T| hash_of(hasher, record);
+        let index = Index::of_table(table, name, |a, b| a.name() == b.name());
         let is_sound = index.is_some();
         self.index = index.unwrap_or_default();
         is_sound
     }
 
-    /// Whether the index has all names, and the timers are in order.
-    pub(super) fn is_sound(&self) -> bool {
-        let names = self.table.iter();
-        let names = names.filter(|(_, record)| record.name(self.hasher).is_some());
-        names.count() == self.index.len() && self.timers.is_sound(|at| self.table.at(at).due())
+    /// Whether each record is found by its name, and the timers are in order. `is_timed` tells which
+    /// records must have one.
+    pub(super) fn is_sound(&self, is_timed: impl Fn(&T) -> bool) -> bool {
+        let names = || {
+            self.iter()
+                .filter_map(|(at, record)| Some((at, record.name()?)))
+        };
+        let timed = || self.iter().filter(|(_, record)| is_timed(record));
+        names().all(|(at, (zone, name))| self.named(zone, name) == Some(at))
+            && names().count() == self.index.len()
+            && timed().all(|(at, _)| self.timers.has(at))
+            && timed().count() == self.timers.len()
+            && self.timers.is_sound(|at| self.table.at(at).due())
     }
 }

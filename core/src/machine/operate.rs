@@ -236,21 +236,21 @@ impl Machine {
 
     /// The lock of a part. The first claim for a lock decides how it is shared.
     fn lock_for(&mut self, zone: ZoneId, found: Option<Ref<Lock>>, part: &Part) -> Ref<Lock> {
-        let at = found.unwrap_or_else(|| self.make_lock(zone, part.key.as_bytes()));
+        let at = found.unwrap_or_else(|| self.locks.insert(zone, part.key.as_bytes()));
         if let Mode::Permits { capacity, .. } = part.mode
-            && self.capacity(self.locks.at(at)).is_none()
+            && self.locks.capacity(self.locks.at(at)).is_none()
         {
-            self.set_capacity(at, capacity);
+            self.locks.set_capacity(at, capacity);
         }
         at
     }
 
     /// Refuses a claim if the lock, as it is used at the moment, is shared in another way.
     pub(super) fn is_shared_otherwise(&self, lock: &Lock, mode: Mode) -> Option<Refusal> {
-        if !self.is_used(lock) {
+        if !self.queues.is_used(lock) {
             return None;
         }
-        match (self.capacity(lock), mode) {
+        match (self.locks.capacity(lock), mode) {
             (Some(now), Mode::Permits { capacity, .. }) if now == capacity => None,
             (Some(capacity), _) => Some(Refusal::HasCapacity { capacity }),
             (None, Mode::Permits { .. }) => Some(Refusal::NoPermits),
@@ -274,14 +274,14 @@ impl Machine {
         capacity: u32,
         events: &mut Vec<Event>,
     ) -> Answer {
-        if let Some(at) = self.lock_of(zone, key.as_bytes()) {
+        if let Some(at) = self.locks.named(zone, key.as_bytes()) {
             self.settle(at, events);
         }
         let at = match self.lock_with_permits(zone, key) {
             Ok(at) => at,
             Err(refusal) => return Answer::Refused(refusal),
         };
-        self.set_capacity(at, capacity);
+        self.locks.set_capacity(at, capacity);
         self.budget.allow_one();
         self.woken.push_back(at);
         self.wake(false, events);
@@ -290,8 +290,8 @@ impl Machine {
 
     /// A lock that is in use and shared by permits.
     pub(super) fn lock_with_permits(&self, zone: ZoneId, key: &Key) -> Result<Ref<Lock>, Refusal> {
-        let found = self.lock_of(zone, key.as_bytes());
-        let by_permits = found.filter(|at| self.capacity(self.locks.at(*at)).is_some());
+        let found = self.locks.named(zone, key.as_bytes());
+        let by_permits = found.filter(|at| self.locks.capacity(self.locks.at(*at)).is_some());
         by_permits.ok_or(Refusal::NoPermits)
     }
 
@@ -305,7 +305,7 @@ impl Machine {
     ) -> Vec<Option<Ref<Lock>>> {
         let mut found = Vec::with_capacity(parts.count());
         for part in parts.iter() {
-            let at = self.lock_of(zone, part.key.as_bytes());
+            let at = self.locks.named(zone, part.key.as_bytes());
             if let Some(at) = at {
                 self.settle(at, events);
             }
@@ -341,13 +341,13 @@ impl Machine {
 
     pub(super) fn exceeded(&self, zone: ZoneId, keys: usize, free: bool) -> Option<Limited> {
         let quota = self.shared.quota(zone);
-        let zone = self.zones.get(&zone)?;
-        let locks_max = capped(self.limits.locks, quota.locks);
-        if zone.holds + zone.entries + keys > locks_max {
+        self.zones.get(&zone)?;
+        let waiting = self.queues.waiting_in(zone) + keys;
+        if self.grants.held_in(zone) + waiting > capped(self.limits.locks, quota.locks) {
             return Some(Limited::Locks);
         }
         let tickets_max = capped(self.limits.tickets, quota.tickets);
-        (!free && zone.entries + keys > tickets_max).then_some(Limited::Tickets)
+        (!free && waiting > tickets_max).then_some(Limited::Tickets)
     }
 
     /// The holder's name to store. It is the name in the claim, the identifier of the session, the
@@ -397,9 +397,8 @@ impl Machine {
                 (true, 0)
             }
             Released::Entry(at) => {
-                let grant = self.grants.at_mut(at);
-                grant.entered -= 1;
-                (false, grant.entered)
+                self.grants.change(at, |grant| grant.entered -= 1);
+                (false, self.grants.at(at).entered)
             }
             Released::Grant(at) => {
                 self.budget.allow_one();
@@ -450,7 +449,7 @@ impl Machine {
         from: RequestSource,
         events: &mut Vec<Event>,
     ) -> Answer {
-        if let Some(at) = self.ticket_of(zone, id) {
+        if let Some(at) = self.tickets.named(zone, &id) {
             self.still_waits(at, events);
         }
         let at = match self.ticket_to_cancel(zone, id, from.session()) {
@@ -470,7 +469,7 @@ impl Machine {
         id: TicketId,
         session: Option<Ref<Session>>,
     ) -> Result<Ref<Ticket>, Refusal> {
-        let found = self.ticket_of(zone, id);
+        let found = self.tickets.named(zone, &id);
         let own = found.filter(|at| {
             let ticket = self.tickets.at(*at);
             let owner = ticket.session();

@@ -36,7 +36,7 @@ impl Machine {
         id: TicketId,
         now: ClusterTime,
     ) -> Option<PlaceView> {
-        let ticket = self.tickets.at(self.ticket_of(zone, id)?);
+        let ticket = self.tickets.at(self.tickets.named(zone, &id)?);
         let eta_ms = self.eta(ticket, now).map(super::hold::millis);
         let place = self.place_moved(zone, id, now)?;
         Some(PlaceView { eta_ms, ..place })
@@ -50,7 +50,7 @@ impl Machine {
         id: TicketId,
         now: ClusterTime,
     ) -> Option<PlaceView> {
-        let ticket = self.tickets.at(self.ticket_of(zone, id)?);
+        let ticket = self.tickets.at(self.tickets.named(zone, &id)?);
         if !self.is_ticket_alive(ticket) {
             return None;
         }
@@ -68,7 +68,7 @@ impl Machine {
 
     /// Returns only the position.
     pub(crate) fn stands_at(&self, zone: ZoneId, id: TicketId) -> Option<u64> {
-        let ticket = self.tickets.at(self.ticket_of(zone, id)?);
+        let ticket = self.tickets.at(self.tickets.named(zone, &id)?);
         self.is_ticket_alive(ticket).then(|| self.stands(ticket))
     }
 
@@ -89,8 +89,9 @@ impl Machine {
     /// The nearest claims before this one, in all of its queues.
     fn ahead_of(&self, ticket: &Ticket, now: ClusterTime) -> Vec<WaiterView> {
         let mut ahead = BTreeMap::new();
-        let rank = |at| order::rank(&self.entries, at);
-        let mut entries: Vec<(Ref<QueueEntry>, &QueueEntry)> = self.entries_of(ticket).collect();
+        let rank = |at| order::rank(self.queues.entries(), at);
+        let mut entries: Vec<(Ref<QueueEntry>, &QueueEntry)> =
+            self.queues.entries_of(ticket).collect();
         if ticket.wants_any() {
             // Claims in the other queues do not delay it.
             entries.sort_by_key(|(at, _)| rank(*at));
@@ -98,9 +99,9 @@ impl Machine {
         }
         for (at, place) in entries {
             let lock = self.locks.at(self.queues.at(place.queue).lock);
-            let before = |at| order::beside(&self.entries, at, Side::Before);
+            let before = |at| order::beside(self.queues.entries(), at, Side::Before);
             let nearest = successors(before(at), |at| before(*at)).take(AHEAD_SHOWN_MAX);
-            for place in nearest.map(|at| self.entries.at(at)) {
+            for place in nearest.map(|at| self.queues.entry(at)) {
                 let other = self.tickets.at(place.ticket);
                 if self.is_ticket_alive(other) {
                     let view = || self.waiter_view(lock, other, place, now);
@@ -116,14 +117,14 @@ impl Machine {
     /// one of the locks is enough.
     fn eta(&self, ticket: &Ticket, now: ClusterTime) -> Option<Duration> {
         let history = self.history(ticket.zone)?;
-        let looks = PACE_LOOKS_MAX / self.entries_of(ticket).count().max(1);
-        let entries = self.entries_of(ticket).map(|(at, place)| {
+        let looks = PACE_LOOKS_MAX / self.queues.entries_of(ticket).count().max(1);
+        let entries = self.queues.entries_of(ticket).map(|(at, place)| {
             let lock = self.locks.at(self.queues.at(place.queue).lock);
             let (pace, newest) = history.pace(&lock.key, looks)?;
             // The present holder may keep the lock longer than usual. The claims in between still
             // need their full time.
             let present = pace.saturating_sub(now.since(newest));
-            Some(present + pace * order::rank(&self.entries, at))
+            Some(present + pace * order::rank(self.queues.entries(), at))
         });
         let waits = entries.collect::<Option<Vec<Duration>>>()?.into_iter();
         if ticket.wants_any() {

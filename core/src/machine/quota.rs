@@ -64,7 +64,10 @@ impl Machine {
         match client {
             Client::None => false,
             Client::Key(id) => {
-                let known = self.request_of(zone, id).map(|at| self.requests.at(at));
+                let known = self
+                    .requests
+                    .named(zone, &id)
+                    .map(|at| self.requests.at(at));
                 known.is_some_and(|known| known.forget_at > self.stamp)
             }
             Client::Session { id, seq, .. } => {
@@ -84,7 +87,7 @@ impl Machine {
         if !is_enforced || name.is_empty() || !rights.limit_locks() {
             return None;
         }
-        let has = self.user_of(zone, user);
+        let has = self.users.named(zone, user);
         Some(Allowance {
             user: name,
             zone: self.shared.zones().get(&zone).map_or("", |zone| &zone.name),

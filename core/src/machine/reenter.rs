@@ -13,13 +13,11 @@ use super::Machine;
 use super::answer::{Answer, Blocker, Event, Refusal, Table as Limited};
 use super::command::Acquire;
 use super::dedup::RequestSource;
-use super::hold::Wanted;
 use super::holder_counts::{PackedMode, covers};
 use super::level::Level;
 use super::parts::Parts;
 use super::state::{Grant, Hold, Lock, Outcome, Session, Ticket};
 use super::table::Ref;
-use crate::hash::hash64;
 use alloc::vec;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -33,51 +31,12 @@ pub(super) enum Reentry {
     NotCovered(Ref<Grant>),
 }
 
-fn entry_hash(session: Ref<Session>, lock: Ref<Lock>) -> u64 {
-    let name = u64::from(session.raw()) << 32 | u64::from(lock.raw());
-    hash64(&name.to_le_bytes())
-}
-
 impl Machine {
-    /// Adds a hold to the index of re-entrant holds, if its grant is re-entrant.
-    pub(super) fn index_entry(&mut self, at: Ref<Hold>) {
-        let grant = self.grants.at(self.holds.at(at).grant);
-        let Some(session) = grant.session().filter(|_| grant.entered > 0) else {
-            return;
-        };
-        let (grants, holds) = (&self.grants, &self.holds);
-        let hash = |at: Ref<Hold>| {
-            let hold = holds.at(at);
-            let of = grants.at(hold.grant).session();
-            of.map_or(0, |session| entry_hash(session, hold.lock))
-        };
-        let lock = holds.at(at).lock;
-        self.entry_index.insert(entry_hash(session, lock), at, hash);
-    }
-
-    /// Removes a grant from the index of re-entrant holds.
-    pub(super) fn forget_entries(&mut self, at: Ref<Grant>) {
-        let grant = self.grants.at(at);
-        let Some(session) = grant.session().filter(|_| grant.entered > 0) else {
-            return;
-        };
-        let mut next = grant.holds;
-        while let Some(at) = next {
-            let hold = self.holds.at(at);
-            next = hold.next;
-            let hash = entry_hash(session, hold.lock);
-            self.entry_index.remove(hash, at);
-        }
-    }
-
     /// Returns the session's re-entrant hold of a lock. A revoked grant can end before its session
     /// does. Until it is removed, the session can have a new grant besides it.
     pub(super) fn entry_of(&self, session: Ref<Session>, lock: Ref<Lock>) -> Option<Ref<Hold>> {
-        self.entry_index.find(entry_hash(session, lock), |at| {
-            let hold = self.holds.at(at);
-            let grant = self.grants.at(hold.grant);
-            hold.lock == lock && grant.session() == Some(session) && self.is_alive(grant)
-        })
+        self.grants
+            .entered(session, lock, |grant| self.is_alive(grant))
     }
 
     /// Compares the wanted keys with the session's re-entrant grant. `None` if it holds none of
@@ -89,7 +48,7 @@ impl Machine {
     ) -> Option<Reentry> {
         let held = |lock: Option<Ref<Lock>>| {
             let entry = self.entry_of(session, lock?)?;
-            Some(self.holds.at(entry))
+            Some(self.grants.hold(entry))
         };
         let grant = wanted.iter().find_map(|(lock, _)| held(*lock))?.grant;
         let has_all = wanted.iter().all(|(lock, packed_mode)| {
@@ -157,14 +116,8 @@ impl Machine {
         if !locks.all(|lock| self.is_in_front(queue_key, lock)) {
             return None;
         }
-        let keys = wanted.iter();
-        let keys: Vec<_> = keys
-            .map(
-                |Wanted {
-                     lock, packed_mode, ..
-                 }| (Some(*lock), *packed_mode),
-            )
-            .collect();
+        let keys = wanted.iter().map(|it| (Some(it.lock), it.packed_mode));
+        let keys: Vec<_> = keys.collect();
         self.again(session, &keys)
     }
 
@@ -173,8 +126,8 @@ impl Machine {
     /// The next entry ends it, so that its event comes after the grant's.
     pub(super) fn let_in_next(&mut self, lock: Ref<Lock>) {
         let queue_at = self.locks.at(lock).queue;
-        let front = queue_at.and_then(|at| self.front(self.queues.at(at)));
-        let front = front.map(|at| self.tickets.at(self.entries.at(at).ticket));
+        let front = queue_at.and_then(|at| self.queues.front(self.queues.at(at)));
+        let front = front.map(|at| self.tickets.at(self.queues.entry(at).ticket));
         let comes_again = front.is_some_and(|ticket| self.again_in_front(ticket).is_some());
         if let Some(queue) = queue_at.filter(|_| comes_again) {
             self.defer(queue);
@@ -210,11 +163,12 @@ impl Machine {
     ) -> Result<Ref<Grant>, Refusal> {
         let at = self.judge_entry(again, asked)?;
         let counts = self.level >= Level::IN_TIME;
-        let grant = self.grants.at_mut(at);
-        grant.entered += 1;
-        if counts {
-            grant.delay_ms = grant.delay_ms.max(delay_ms);
-        }
+        self.grants.change(at, |grant| {
+            grant.entered += 1;
+            if counts {
+                grant.delay_ms = grant.delay_ms.max(delay_ms);
+            }
+        });
         Ok(at)
     }
 

@@ -44,8 +44,7 @@ impl Machine {
         until: ClusterTime,
         events: &mut Vec<Event>,
     ) -> Answer {
-        self.grants.at_mut(at).revoke(until);
-        self.grants.set_timer(at);
+        self.grants.change(at, |grant| grant.revoke(until));
         let cause = proved(command, &force.cause);
         self.note_grant(at, What::Revoked, Some(&cause));
         let grant = self.grants.at(at);
@@ -62,7 +61,7 @@ impl Machine {
             remaining_ms: Some(millis(until.since(self.stamp))),
             hard: false,
         };
-        if let Some(ticket) = self.conversion_of(at) {
+        if let Some(ticket) = self.tickets.conversion_of(at) {
             self.end_ticket(ticket, Refusal::Revoked, events);
             self.budget.allow_one();
             self.wake(false, events);
@@ -89,7 +88,7 @@ impl Machine {
         let Some(session) = session else {
             return;
         };
-        let taken = &mut self.sessions.at_mut(session).taken;
+        let taken = self.sessions.taken_mut(session);
         if !taken.contains(&fence) {
             taken.push(fence);
         }
@@ -100,7 +99,7 @@ impl Machine {
         let grant = self.grants.at(at);
         let fence = grant.fence;
         if let (Some(session), Some(_)) = (grant.session(), grant.revoked_until()) {
-            let taken = &mut self.sessions.at_mut(session).taken;
+            let taken = self.sessions.taken_mut(session);
             taken.retain(|taken| *taken != fence);
         }
     }

@@ -13,7 +13,7 @@
 //! | column | |
 //! |---|---|
 //! | `= REGISTER` | the field in the native protocol, as `wire/client/fields.rs` describes it |
-//! | `native` | the command that ends the message |
+//! | `native` | the command that ends the message, with its number and its row in `docs/WIRE.md` |
 //! | `log`, `kept` | the number in the log, and in snapshots. Empty if it depends on the values: see `codec.rs` |
 //! | `since` | the `Level` from which all servers know the command. It is refused before that |
 //! | `check` | whether the values are within their limits |
@@ -39,7 +39,8 @@ macro_rules! schema {
                     /// Whether to end all entries of a re-entrant grant, instead of one.
                     all: bool = [ALL_ENTRIES],
                 }
-                native: UNLOCK, log: [], since: FIRST, check: Ok(()),
+                /// Releases a lock.
+                native: UNLOCK = 0x7010, log: [], since: FIRST, check: Ok(()),
                 needs: RequiredRight::Identity, counted: false,
                 signs: Act::Release { all: *all };
 
@@ -49,7 +50,8 @@ macro_rules! schema {
                     /// The ticket of the claim, which waits for a lock of the grant.
                     to: TicketId = TICKET,
                 }
-                native: TRANSFER, log: [20], since: FIRST, check: Ok(()),
+                /// Releases a grant to the claim of a ticket.
+                native: TRANSFER = 0x7031, log: [20], since: FIRST, check: Ok(()),
                 needs: with(Verb::Lock, [&proof.key], [Found::Grant(proof.fence), Found::Ticket(*to)]),
                 counted: false,
                 signs: Act::Transfer(*to);
@@ -59,7 +61,9 @@ macro_rules! schema {
                     /// The new ttl. `None` keeps the present one.
                     ttl_ms: Option<u64> = TTL_MS,
                 }
-                native: RENEW, log: [RENEW], since: FIRST, check: ttl_ms.map_or(Ok(()), check_ttl),
+                /// Renews a lease.
+                native: RENEW = 0x7011, log: [RENEW], since: FIRST,
+                check: ttl_ms.map_or(Ok(()), check_ttl),
                 needs: with(Verb::Lock, [&proof.key], [Found::Grant(proof.fence)]), counted: false,
                 signs: Act::Renew(*ttl_ms);
             }
@@ -70,7 +74,8 @@ macro_rules! schema {
                     /// The ticket of the claim.
                     ticket: TicketId = TICKET,
                 }
-                native: CANCEL, log: [4], since: FIRST, check: Ok(()),
+                /// Ends the wait of a claim.
+                native: CANCEL = 0x7012, log: [4], since: FIRST, check: Ok(()),
                 needs: with(Verb::Lock, [], [Found::Ticket(*ticket)]), counted: false;
 
                 /// Open a session.
@@ -88,7 +93,8 @@ macro_rules! schema {
                     /// milliseconds of agreed time. `None` if it does not depend on connections.
                     grace_ms: Option<u64> = GRACE_MS,
                 }
-                native: OPEN_SESSION, log: [], since: FIRST,
+                /// Opens a session.
+                native: OPEN_SESSION = 0x7019, log: [], since: FIRST,
                 check: check_session(*ttl_ms, identifier, *grace_ms),
                 needs: locks(Verb::Lock, []), counted: true;
 
@@ -98,7 +104,8 @@ macro_rules! schema {
                     /// The session.
                     session: SessionId = (SESSION_ID),
                 }
-                native: KEEP_ALIVE, log: [KEEP_ALIVE], since: FIRST, check: Ok(()),
+                /// Renews a session with all of its locks.
+                native: KEEP_ALIVE = 0x701c, log: [KEEP_ALIVE], since: FIRST, check: Ok(()),
                 needs: with(Verb::Lock, [], [Found::HeldBy(*session)]), counted: false;
 
                 /// Close a session and release its grants. The client has proved the session's secret.
@@ -106,7 +113,8 @@ macro_rules! schema {
                     /// The session.
                     session: SessionId = (SESSION_ID),
                 }
-                native: CLOSE_SESSION, log: [8], since: FIRST, check: Ok(()),
+                /// Closes a session and releases its locks.
+                native: CLOSE_SESSION = 0x701b, log: [8], since: FIRST, check: Ok(()),
                 needs: RequiredRight::Identity, counted: false;
 
                 /// Change the number of permits of a lock. No holder loses permits. After a reduction
@@ -117,7 +125,9 @@ macro_rules! schema {
                     /// The new number of permits.
                     capacity: u32 = CAPACITY,
                 }
-                native: RESIZE, log: [11], since: FIRST, check: check_capacity(*capacity),
+                /// Changes how many permits a lock has.
+                native: RESIZE = 0x7033, log: [11], since: FIRST,
+                check: check_capacity(*capacity),
                 needs: locks(Verb::Lock, [key]), counted: true;
 
                 /// Let a fence pass the gate of a lock, unless a higher one has passed. It is for a
@@ -128,7 +138,8 @@ macro_rules! schema {
                     /// The fence of a grant of the lock. `None` removes the gate.
                     fence: Option<Fence> = { FENCE unless NO_GATE },
                 }
-                native: PASS, log: [25], since: FIRST, check: Ok(()),
+                /// Asks a lock's gate to let a fence pass. From then on it stops all lower ones.
+                native: PASS = 0x703a, log: [25], since: FIRST, check: Ok(()),
                 needs: locks(Verb::Lock, [key]), counted: true;
             }
 

@@ -4,7 +4,6 @@ use super::answer::{Answer, Event, Refusal, Table as Limited};
 use super::command::{Command, Operation};
 use super::connections::SessionConnections;
 use super::hold::millis;
-use super::index::Hasher;
 use super::key::Key;
 use super::level::Level;
 use super::operate::capped;
@@ -20,28 +19,20 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use core::time::Duration;
 
-pub(super) fn session_hash(id: SessionId) -> u64 {
-    hash64(&id.get().to_le_bytes())
-}
-
-impl Hasher {
-    pub(super) fn identifier(self, session: &Session) -> u64 {
-        self.hash(session.zone, &session.identifier)
+impl Grant {
+    /// Sets the end and the ttl of a lease.
+    fn renew(&mut self, deadline: ClusterTime, ttl_ms: u32) {
+        if let Some(expiry) = self.expiry_mut() {
+            *expiry = Expiry::Lease { deadline, ttl_ms };
+        }
     }
 }
 
 impl Machine {
     /// Finds a live session by its id.
     pub(super) fn session_of(&self, zone: ZoneId, id: SessionId) -> Option<Ref<Session>> {
-        let found = self.indexed_session(zone, id);
+        let found = self.sessions.named(zone, &id);
         found.filter(|at| self.is_session_alive(*at))
-    }
-
-    /// Finds a session by its id, if it has not been ended. Its deadline may have passed.
-    pub(super) fn indexed_session(&self, zone: ZoneId, id: SessionId) -> Option<Ref<Session>> {
-        self.sessions.find(session_hash(id), |session| {
-            session.id == id && session.zone == zone
-        })
     }
 
     /// Whether the session has neither been ended nor expired.
@@ -74,7 +65,7 @@ impl Machine {
                 deadline,
             ))
         };
-        let at = self.sessions.insert(Session {
+        self.sessions.insert(Session {
             id,
             zone,
             ttl_ms: u32::try_from(ttl_ms).unwrap_or(u32::MAX),
@@ -90,8 +81,6 @@ impl Machine {
             threads,
             ending: None,
         });
-        self.index_identifier(at);
-        self.enlist_session(at);
         Answer::SessionOpened {
             session: id,
             ttl_ms,
@@ -106,7 +95,9 @@ impl Machine {
         identifier: &[u8],
     ) -> Result<Option<Ref<Session>>, Refusal> {
         let zone = command.zone;
-        let namesake = self.namesake((zone, self.owner(command)), identifier);
+        let namesake = self
+            .sessions
+            .namesake((zone, self.owner(command)), identifier);
         if namesake.is_some_and(|at| self.is_session_alive(at)) {
             return Err(Refusal::IdentifierInUse);
         }
@@ -114,28 +105,12 @@ impl Machine {
             return Err(Refusal::ZoneClosed);
         }
         let sessions_max = capped(self.limits.sessions, self.shared.quota(zone).sessions);
-        let sessions = self.zones.get(&zone).map_or(0, |zone| zone.sessions);
+        let sessions = self.sessions.open_in(zone);
         if sessions - usize::from(namesake.is_some()) >= sessions_max {
             let what = Limited::Sessions;
             return Err(Refusal::Quota { what });
         }
         Ok(namesake)
-    }
-
-    /// Adds a session to the index of identifiers, if it has one.
-    fn index_identifier(&mut self, at: Ref<Session>) {
-        let (sessions, hasher) = (&self.sessions, self.hasher);
-        if !sessions.at(at).identifier.is_empty() {
-            let hash = |at| hasher.identifier(sessions.at(at));
-            self.identifier_index.insert(hash(at), at, hash);
-        }
-    }
-
-    /// Counts a session in its zone and sets its timer.
-    pub(super) fn enlist_session(&mut self, at: Ref<Session>) {
-        let zone = self.sessions.at(at).zone;
-        self.sessions.set_timer(at);
-        self.zones.entry(zone).or_default().sessions += 1;
     }
 
     /// A hash of the user that sent a command. Zero if the client did not authenticate. Users choose
@@ -146,22 +121,6 @@ impl Machine {
             return 0;
         }
         hash64(&command.principal)
-    }
-
-    /// The session of an owner in a zone that has this identifier.
-    pub(super) fn namesake(
-        &self,
-        (zone, owner): (ZoneId, u64),
-        identifier: &[u8],
-    ) -> Option<Ref<Session>> {
-        if identifier.is_empty() {
-            return None;
-        }
-        let hash = self.hasher.hash(zone, identifier);
-        self.identifier_index.find(hash, |at| {
-            let session = self.sessions.at(at);
-            (session.zone, session.owner) == (zone, owner) && *session.identifier == *identifier
-        })
     }
 
     /// Ends a session at its client's request.
@@ -188,21 +147,10 @@ impl Machine {
         ending: Ending,
         events: &mut Vec<Event>,
     ) {
-        self.sessions.stop_timer(at);
-        self.sessions.forget_name(at);
-        let session = self.sessions.at_mut(at);
-        assert!(session.ending.is_none(), "a session ends once");
-        session.ending = Some(ending);
-        session.answers = Vec::new();
-        if !session.identifier.is_empty() {
-            let hash = self.hasher.identifier(session);
-            self.identifier_index.remove(hash, at);
-        }
-        self.zones.entry(session.zone).or_default().sessions -= 1;
+        self.sessions.end(at, ending);
         if ending == Ending::Expired {
-            events.push(Event::SessionExpired {
-                session: session.id,
-            });
+            let session = self.sessions.at(at).id;
+            events.push(Event::SessionExpired { session });
         }
         self.strip(at, events);
     }
@@ -223,7 +171,7 @@ impl Machine {
             }
             match (grant, ticket) {
                 (Some(grant), _) => {
-                    self.spend(self.keys_held(grant));
+                    self.spend(self.grants.keys_held(grant));
                     self.lose(grant, events);
                 }
                 (None, Some(ticket)) => {
@@ -284,12 +232,12 @@ impl Machine {
             Ok(at) => at,
             Err(refusal) => return Answer::Refused(refusal),
         };
-        let grant = self.grants.at_mut(at);
+        let grant = self.grants.at(at);
         let revoked_until = grant.revoked_until();
         let Some(Expiry::Lease {
             deadline,
             ttl_ms: ttl,
-        }) = grant.expiry_mut()
+        }) = grant.expiry()
         else {
             return Answer::Refused(Refusal::NotLeased);
         };
@@ -300,10 +248,9 @@ impl Machine {
         // time.
         let is_late = until < *deadline && follows.is_some_and(|known| known != *deadline);
         if !is_late {
-            (*ttl, *deadline) = (new, until);
+            self.grants.change(at, |grant| grant.renew(until, new));
         }
         let revoked_ms = revoked_until.map(|until| millis(until.since(clock)));
-        self.grants.set_timer(at);
         Answer::Renewed {
             fence,
             ttl_ms: ttl_ms.min(revoked_ms.unwrap_or(u64::MAX)),
@@ -316,16 +263,16 @@ impl Machine {
         let Some(at) = self.session_of(zone, id) else {
             return Answer::Refused(self.why_gone(zone, id));
         };
-        let session = self.sessions.at_mut(at);
-        let ttl_ms = u64::from(session.ttl_ms);
+        let ttl_ms = u64::from(self.sessions.at(at).ttl_ms);
         let until = clock.plus(Duration::from_millis(ttl_ms));
-        session.deadline = match &mut session.connections {
-            Some(connections) => connections.hear(command.command_id, until),
-            None => until,
-        };
+        self.sessions.change(at, |session| {
+            session.deadline = match &mut session.connections {
+                Some(connections) => connections.hear(command.command_id, until),
+                None => until,
+            };
+        });
         // Less than the ttl if the server has reported in the meantime that it lost the connection.
-        let ttl_ms = ttl_ms.min(millis(session.deadline.since(clock)));
-        self.sessions.set_timer(at);
+        let ttl_ms = ttl_ms.min(millis(self.sessions.at(at).deadline.since(clock)));
         Answer::KeptAlive {
             session: id,
             ttl_ms,

@@ -6,8 +6,7 @@ use super::answer::Refusal;
 use super::hold::millis;
 use super::key::Key;
 use super::parts::Parts;
-use super::state::{Expiry, Grant, Session, Ticket};
-use super::table::Ref;
+use super::state::{Grant, Session};
 use super::view::WaiterView;
 use crate::ids::{Fence, RequestSeq, SessionId, TicketId, ZoneId};
 use crate::limits::SESSION_SHOWN_MAX;
@@ -70,8 +69,8 @@ impl Machine {
         id: TicketId,
         now: ClusterTime,
     ) -> Option<WaitingView> {
-        let ticket = self.tickets.at(self.ticket_of(zone, id)?);
-        let (_, entry) = self.entries_of(ticket).next()?;
+        let ticket = self.tickets.at(self.tickets.named(zone, &id)?);
+        let (_, entry) = self.queues.entries_of(ticket).next()?;
         let first = self.locks.at(self.queues.at(entry.queue).lock);
         Some(WaitingView {
             waiter: self.waiter_view(first, ticket, entry, now),
@@ -97,11 +96,11 @@ impl Machine {
     ) -> Option<SessionView> {
         let session = self.sessions.at(self.session_of(zone, id)?);
         let named = |grant| {
-            let (_, first) = self.holds_of(grant).next()?;
+            let (_, first) = self.grants.holds_of(grant).next()?;
             Some(Key::copied(&self.locks.at(first.lock).key))
         };
         let grants = self.grants_of(session).take(SESSION_SHOWN_MAX);
-        let tickets = self.tickets_asked(session).take(SESSION_SHOWN_MAX);
+        let tickets = self.tickets.of(session).take(SESSION_SHOWN_MAX);
         Some(SessionView {
             session: id,
             identifier: Bytes::copy_from_slice(&session.identifier),
@@ -130,7 +129,7 @@ impl Machine {
         now: ClusterTime,
     ) -> impl Iterator<Item = answer::Grant> {
         let session = self.session_of(zone, id).map(|at| self.sessions.at(at));
-        let grants = session.into_iter().flat_map(|of| self.grants_at(of));
+        let grants = session.into_iter().flat_map(|of| self.grants.of(of));
         let alive = grants.filter(move |at| {
             let grant = self.grants.at(*at);
             grant.fence > after && self.is_alive(grant)
@@ -152,31 +151,13 @@ impl Machine {
         now: ClusterTime,
     ) -> impl Iterator<Item = WaitingView> {
         let session = self.session_of(zone, id).map(|at| self.sessions.at(at));
-        let tickets = session.into_iter().flat_map(|of| self.tickets_asked(of));
+        let tickets = session.into_iter().flat_map(|of| self.tickets.of(of));
         let alive = tickets.filter(|ticket| self.is_ticket_alive(ticket));
         alive.filter_map(move |ticket| self.waiting_view(zone, ticket.id, now))
     }
 
-    pub(super) fn tickets_asked(&self, session: &Session) -> impl Iterator<Item = &Ticket> {
-        let first = session.tickets;
-        core::iter::successors(first, move |at| {
-            let next = self.tickets.at(*at).asked_after();
-            next.filter(|next| Some(*next) != first)
-        })
-        .map(|at| self.tickets.at(at))
-    }
-
     /// The grants of a session.
     pub(super) fn grants_of(&self, session: &Session) -> impl Iterator<Item = &Grant> {
-        self.grants_at(session).map(|at| self.grants.at(at))
-    }
-
-    /// References to the grants of a session.
-    pub(super) fn grants_at(&self, session: &Session) -> impl Iterator<Item = Ref<Grant>> {
-        let first = session.grants;
-        core::iter::successors(first, move |at| match self.grants.at(*at).expiry()? {
-            Expiry::Session { beside, .. } => (Some(beside.next) != first).then_some(beside.next),
-            Expiry::Lease { .. } | Expiry::Static { .. } => None,
-        })
+        self.grants.of(session).map(|at| self.grants.at(at))
     }
 }

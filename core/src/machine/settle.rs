@@ -15,7 +15,6 @@ use super::command::{Acquire, Command, Convert, Force, Operation};
 use super::dry_run::DryRun;
 use super::key::Key;
 use super::level::Level;
-use super::order;
 use super::state::{Grant, Lock, Ticket};
 use super::table::Ref;
 use crate::limits::DEADLOCK_SEARCHES_MAX;
@@ -70,14 +69,14 @@ impl Machine {
         }
         let keys = command.operation.judged_by();
         for key in &keys {
-            if let Some(lock) = self.lock_of(command.zone, key.as_bytes())
+            if let Some(lock) = self.locks.named(command.zone, key.as_bytes())
                 && self.is_behind()
             {
                 self.sweep(lock, events);
             }
         }
         let is_kept = |key: &&Key| {
-            let lock = self.lock_of(command.zone, key.as_bytes());
+            let lock = self.locks.named(command.zone, key.as_bytes());
             lock.is_some_and(|at| self.is_kept_by_the_dead(self.locks.at(at)))
         };
         let is_blocked = || keys.iter().any(is_kept) && may_be_free(&self.forecast(command));
@@ -148,7 +147,7 @@ impl Machine {
             if self.budget.overdue() == 0 {
                 break;
             }
-            self.budget.spend_overdue(self.keys_held(grant));
+            self.budget.spend_overdue(self.grants.keys_held(grant));
             self.lose(grant, events);
         }
         if let Some(queue) = self.locks.at(lock_at).queue {
@@ -161,7 +160,7 @@ impl Machine {
 
     /// The expired holders that have not been removed yet.
     fn dead_holders(&self, lock: &Lock) -> impl Iterator<Item = Ref<Grant>> {
-        let holders = self.holders(lock);
+        let holders = self.grants.holders(lock);
         let judged = holders.map(|(grant, hold)| (hold.grant, self.is_alive(grant)));
         let mut passed = 0;
         let sought = judged.take_while(move |(_, is_alive)| {
@@ -175,11 +174,11 @@ impl Machine {
     /// Whether the lock still has an expired holder, an expired offer, or an expired claim that is
     /// next.
     fn is_kept_by_the_dead(&self, lock: &Lock) -> bool {
-        let queue = lock.queue.map(|at| self.queues.at(at));
-        let first = queue.and_then(|queue| order::nth(&self.entries, queue.entries, 0));
-        let next = queue.and_then(|queue| self.front(queue));
+        let queue = self.queues.of(lock);
+        let first = queue.and_then(|queue| self.queues.first(queue));
+        let next = queue.and_then(|queue| self.queues.front(queue));
         let mut waiting = first.into_iter().chain(next);
-        let is_dead = |at| !self.is_ticket_alive(self.tickets.at(self.entries.at(at).ticket));
+        let is_dead = |at| !self.is_ticket_alive(self.tickets.at(self.queues.entry(at).ticket));
         self.dead_holders(lock).next().is_some() || waiting.any(is_dead)
     }
 }

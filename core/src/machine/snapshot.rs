@@ -23,15 +23,15 @@
 //! at that slot, and [`Machine::snapshot_slice`] writes a limited part of it. If a record changes
 //! before it is written, its table keeps the old copy until then.
 
-use super::table::Table;
-use super::{Form, Machine};
+use super::{Form, Limits, Machine};
 use crate::entry::Entry;
 use crate::hash::{Stream64, hash64};
 use crate::ids::{Slot, SnapshotId};
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use form::Writer;
-use records::Record;
+use sections::{Section, TABLES};
 
 mod answers;
 mod form;
@@ -40,6 +40,7 @@ pub(super) mod kept;
 mod rebuild;
 mod records;
 mod restore;
+mod sections;
 mod sessions;
 mod stored;
 mod users;
@@ -73,12 +74,12 @@ pub enum Slice {
 
 /// A snapshot that is being written.
 #[derive(Debug)]
-pub(super) struct Sweeping {
+struct Sweeping {
     slot: Slot,
     /// The version of the content.
     version: u16,
-    /// The number of groups of each table.
-    groups: [usize; 11],
+    /// The number of groups of each table that is still to come.
+    groups: VecDeque<usize>,
     section: Section,
     /// Bytes that are written but not yet in a chunk.
     out: Vec<u8>,
@@ -87,56 +88,29 @@ pub(super) struct Sweeping {
     hash: Stream64,
 }
 
-/// The parts of the content, in order.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Section {
-    Numbers,
-    Zones,
-    AppliedCommands,
-    Work,
-    HolderCounts,
-    Locks,
-    Queues,
-    Sessions,
-    Requests,
-    Users,
-    Grants,
-    Holds,
-    Tickets,
-    Entries,
-    Metadata,
-    End,
+/// When snapshots are due, and the one that is being written.
+#[derive(Debug, Default)]
+pub(super) struct Schedule {
+    /// Bytes of the entries since the last snapshot came due.
+    log_bytes: u64,
+    /// Whether the last entry made a snapshot due.
+    is_due: bool,
+    sweeping: Option<Sweeping>,
 }
 
-impl Section {
-    const fn next(self) -> Self {
-        match self {
-            Self::Numbers => Self::Zones,
-            Self::Zones => Self::AppliedCommands,
-            Self::AppliedCommands => Self::Work,
-            Self::Work => Self::HolderCounts,
-            Self::HolderCounts => Self::Locks,
-            Self::Locks => Self::Queues,
-            Self::Queues => Self::Sessions,
-            Self::Sessions => Self::Requests,
-            Self::Requests => Self::Users,
-            Self::Users => Self::Grants,
-            Self::Grants => Self::Holds,
-            Self::Holds => Self::Tickets,
-            Self::Tickets => Self::Entries,
-            Self::Entries => Self::Metadata,
-            Self::Metadata | Self::End => Self::End,
+impl Schedule {
+    /// Counts an entry that was applied.
+    pub(super) fn count(&mut self, entry: &Entry, limits: &Limits) {
+        let bytes = u64::try_from(entry.bytes().len()).unwrap_or(u64::MAX);
+        self.log_bytes += bytes.max(limits.snapshot_entry_bytes_min);
+        self.is_due = self.log_bytes > limits.snapshot_bytes;
+        if self.is_due {
+            self.log_bytes = 0;
         }
     }
 
-    /// The next section in a content of this version.
-    fn next_in(self, version: u16) -> Self {
-        let next = self.next();
-        if next == Self::Users && version < 11 {
-            next.next()
-        } else {
-            next
-        }
+    pub(super) const fn log_bytes(&self) -> u64 {
+        self.log_bytes
     }
 }
 
@@ -144,26 +118,20 @@ impl Machine {
     /// The log slot of the last entry, if that entry made a snapshot due. If an earlier snapshot is
     /// still being written, that one continues and this one is skipped.
     pub fn snapshot_due(&self) -> Option<Slot> {
-        self.snapshot_due.then_some(self.applied)
+        self.snapshots.is_due.then_some(self.applied)
     }
 
     /// The log slot of the snapshot that is being written.
     pub fn snapshot_open(&self) -> Option<Slot> {
-        self.sweeping.as_ref().map(|sweeping| sweeping.slot)
-    }
-
-    pub(super) fn count_bytes(&mut self, entry: &Entry) {
-        let bytes = u64::try_from(entry.bytes().len()).unwrap_or(u64::MAX);
-        self.log_bytes += bytes.max(self.limits.snapshot_entry_bytes_min);
-        self.snapshot_due = self.log_bytes > self.limits.snapshot_bytes;
-        if self.snapshot_due {
-            self.log_bytes = 0;
-        }
+        self.snapshots
+            .sweeping
+            .as_ref()
+            .map(|sweeping| sweeping.slot)
     }
 
     /// Starts a snapshot of the present state. Only one can be written at a time.
     pub fn open_snapshot(&mut self) {
-        assert!(self.sweeping.is_none(), "one snapshot at a time");
+        assert!(self.snapshots.sweeping.is_none(), "one snapshot at a time");
         assert!(
             self.form == Form::Full,
             "only a server with the whole state writes a snapshot"
@@ -171,26 +139,12 @@ impl Machine {
         let version = head::version_of(self.level);
         let mut out = Vec::new();
         head::put_all(&mut Writer(&mut out), self);
-        self.sweeping = Some(Sweeping {
+        let tables = TABLES.iter().filter(|table| table.since <= version);
+        let groups = tables.map(|table| (table.open)(self)).collect();
+        self.snapshots.sweeping = Some(Sweeping {
             slot: self.applied,
             version,
-            groups: [
-                self.holder_counts.open(),
-                self.locks.table_mut().open(),
-                self.queues.open(),
-                self.sessions.table_mut().open(),
-                self.requests.table_mut().open(),
-                if version < 11 {
-                    0
-                } else {
-                    self.users.table_mut().open()
-                },
-                self.grants.table_mut().open(),
-                self.holds.open(),
-                self.tickets.table_mut().open(),
-                self.entries.open(),
-                self.cards.table_mut().open(),
-            ],
+            groups,
             section: Section::Work,
             out,
             chunk_bytes: self.limits.snapshot_chunk_bytes.max(1),
@@ -204,31 +158,21 @@ impl Machine {
         let mut out = Vec::new();
         let mut to = Writer(&mut out);
         head::put_all(&mut to, self);
-        put_table(&mut to, &self.holder_counts);
-        put_table(&mut to, self.locks.table());
-        put_table(&mut to, &self.queues);
-        put_table(&mut to, self.sessions.table());
-        put_table(&mut to, self.requests.table());
-        put_table(&mut to, self.users.table());
-        put_table(&mut to, self.grants.table());
-        put_table(&mut to, &self.holds);
-        put_table(&mut to, self.tickets.table());
-        put_table(&mut to, &self.entries);
-        put_table(&mut to, self.cards.table());
+        TABLES.iter().for_each(|table| (table.put)(self, &mut to));
         hash64(&out)
     }
 
     /// Continues the snapshot that is being written, by about `records_max` records and at most one
     /// chunk. `None` if no snapshot is being written.
     pub fn snapshot_slice(&mut self, records_max: usize) -> Option<Slice> {
-        let mut sweeping = self.sweeping.take()?;
+        let mut sweeping = self.snapshots.sweeping.take()?;
         let mut left = records_max.max(1);
         while left > 0 && sweeping.wants_more() {
             left = left.saturating_sub(self.sweep_group(&mut sweeping));
         }
         let slice = sweeping.cut();
         if !matches!(slice, Slice::Done { .. }) {
-            self.sweeping = Some(sweeping);
+            self.snapshots.sweeping = Some(sweeping);
         }
         Some(slice)
     }
@@ -236,54 +180,14 @@ impl Machine {
     /// Writes the next group of the section, or moves to the next section. Returns the work done,
     /// in records; everything else counts as one record.
     fn sweep_group(&mut self, to: &mut Sweeping) -> usize {
-        let swept = match to.section {
-            Section::HolderCounts => sweep_table(&mut self.holder_counts, &mut to.out),
-            Section::Locks => sweep_table(self.locks.table_mut(), &mut to.out),
-            Section::Queues => sweep_table(&mut self.queues, &mut to.out),
-            Section::Sessions => sweep_table(self.sessions.table_mut(), &mut to.out),
-            Section::Requests => sweep_table(self.requests.table_mut(), &mut to.out),
-            Section::Users => sweep_table(self.users.table_mut(), &mut to.out),
-            Section::Grants => sweep_table(self.grants.table_mut(), &mut to.out),
-            Section::Holds => sweep_table(&mut self.holds, &mut to.out),
-            Section::Tickets => sweep_table(self.tickets.table_mut(), &mut to.out),
-            Section::Entries => sweep_table(&mut self.entries, &mut to.out),
-            Section::Metadata => sweep_table(self.cards.table_mut(), &mut to.out),
-            Section::Numbers
-            | Section::Zones
-            | Section::AppliedCommands
-            | Section::Work
-            | Section::End => None,
-        };
-        if let Some(records) = swept {
+        if let Section::Table(table, _) = to.section
+            && let Some(records) = (table.sweep)(self, &mut to.out)
+        {
             return 1 + records;
         }
         to.begin_next();
         1
     }
-}
-
-/// Writes a whole table at once.
-fn put_table<T: Record + Clone>(to: &mut Writer<'_>, table: &Table<T>) {
-    to.count(table.len());
-    for (at, record) in table.iter() {
-        to.name(at);
-        record.put(to);
-    }
-}
-
-/// Writes one group and returns its number of records. `None` at the end of the table.
-fn sweep_table<T: Record + Clone>(table: &mut Table<T>, out: &mut Vec<u8>) -> Option<usize> {
-    let start = out.len();
-    let mut to = Writer(out);
-    to.u64(0);
-    let Some(used) = table.sweep(|record| record.put(&mut to)) else {
-        out.truncate(start);
-        return None;
-    };
-    if let Some(mask) = out.get_mut(start..).and_then(<[u8]>::first_chunk_mut) {
-        *mask = used.to_le_bytes();
-    }
-    usize::try_from(used.count_ones()).ok()
 }
 
 /// Computes the hash in the id of a snapshot with these chunks.
@@ -304,50 +208,19 @@ fn hash_chunk(hash: &mut Stream64, payload: &[u8]) {
 
 impl Sweeping {
     fn wants_more(&self) -> bool {
-        self.section != Section::End && self.out.len() < self.chunk_bytes
+        !self.section.is_end() && self.out.len() < self.chunk_bytes
     }
 
     fn begin_next(&mut self) {
-        self.section = self.section.next_in(self.version);
-        let [
-            holder_counts,
-            locks,
-            queues,
-            sessions,
-            requests,
-            users,
-            grants,
-            holds,
-            tickets,
-            entries,
-            cards,
-        ] = self.groups;
-        let groups = match self.section {
-            Section::HolderCounts => holder_counts,
-            Section::Locks => locks,
-            Section::Queues => queues,
-            Section::Sessions => sessions,
-            Section::Requests => requests,
-            Section::Users => users,
-            Section::Grants => grants,
-            Section::Holds => holds,
-            Section::Tickets => tickets,
-            Section::Entries => entries,
-            Section::Metadata => cards,
-            Section::Numbers
-            | Section::Zones
-            | Section::AppliedCommands
-            | Section::Work
-            | Section::End => {
-                return;
-            }
-        };
-        Writer(&mut self.out).count(groups);
+        self.section = self.section.next(self.version);
+        if let Some(groups) = self.groups.pop_front() {
+            Writer(&mut self.out).count(groups);
+        }
     }
 
     /// Cuts off a chunk if one is full, or if it is the last one.
     fn cut(&mut self) -> Slice {
-        let is_end = self.section == Section::End;
+        let is_end = self.section.is_end();
         if self.out.len() < self.chunk_bytes && !is_end {
             return Slice::More;
         }

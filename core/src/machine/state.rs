@@ -2,7 +2,8 @@
 //! one `Grant`.
 //!
 //! A claim is one record with a list of its keys: a `Grant` has `Hold`s, and a `Ticket` has
-//! `QueueEntry`s. Each of these is also in the ring of its lock or in its wait queue.
+//! `QueueEntry`s. Each of these is also in the ring of its lock or in its wait queue. `store.rs` has
+//! the tables.
 
 use super::answer::Answer;
 use super::callers::Callers;
@@ -296,15 +297,6 @@ pub(super) enum Outcome {
 pub(super) struct Zone {
     /// The highest fence that was assigned.
     pub(super) fence: Fence,
-    /// The number of keys of its grants.
-    pub(super) holds: usize,
-    /// The number of keys of its tickets.
-    pub(super) entries: usize,
-    pub(super) sessions: usize,
-    /// The size of the data on its locks in bytes.
-    pub(super) written: usize,
-    /// The number of stored answers to requests with keys whose grant or ticket has ended.
-    pub(super) answers: usize,
     /// The last sessions that operators ended, newest last. Their clients are told so.
     pub(super) killed: VecDeque<SessionId>,
 }
@@ -358,31 +350,6 @@ impl Grace {
             until: now.plus(GRACE),
             given: Some(now),
         };
-    }
-}
-
-/// The ring of the holds of one lock.
-pub(super) fn of_lock(hold: &mut Hold) -> &mut Link<Hold> {
-    &mut hold.beside
-}
-
-/// The ring of the grants of one session.
-pub(super) fn of_session(grant: &mut Grant) -> &mut Link<Grant> {
-    match grant.expiry_mut() {
-        Some(Expiry::Session { beside, .. }) => beside,
-        Some(Expiry::Lease { .. } | Expiry::Static { .. }) | None => {
-            panic!("only a session's grants are in its ring")
-        }
-    }
-}
-
-/// The ring of the tickets of one session.
-pub(super) fn asked_by(ticket: &mut Ticket) -> &mut Link<Ticket> {
-    match &mut ticket.requester {
-        Requester::Session { beside, .. } => beside,
-        Requester::Anonymous | Requester::Key(_) => {
-            panic!("only a session's tickets are in its ring")
-        }
     }
 }
 

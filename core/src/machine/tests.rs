@@ -474,14 +474,16 @@ fn digests_see_the_log_and_not_the_tables() {
         let mut digests = Vec::new();
         let mut rng = Rng::new(Seed::new(7));
         if detour {
-            let lock = world.machine.make_lock(ZoneId::new(9), b"detour");
+            let lock = world.machine.locks.insert(ZoneId::new(9), b"detour");
             for _ in 0..40 {
                 world
                     .machine
-                    .make_lock(ZoneId::new(9), &rng.next().to_le_bytes());
+                    .locks
+                    .insert(ZoneId::new(9), &rng.next().to_le_bytes());
             }
             let all: Vec<_> = world.machine.locks.iter().map(|(at, _)| at).collect();
-            all.into_iter().for_each(|at| world.machine.tidy_up(at));
+            all.into_iter()
+                .for_each(|at| world.machine.locks.tidy_up(at, &mut world.machine.queues));
             assert!(world.machine.locks.peek(lock).is_none());
         }
         let mut rng = Rng::new(Seed::new(8));

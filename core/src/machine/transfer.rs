@@ -27,7 +27,7 @@ impl Machine {
         to: TicketId,
         events: &mut Vec<Event>,
     ) -> Answer {
-        if let Some(lock) = self.lock_of(zone, key.as_bytes()) {
+        if let Some(lock) = self.locks.named(zone, key.as_bytes()) {
             self.settle(lock, events);
         }
         let (grant, ticket) = match self.next_by_wish((zone, key, fence), to) {
@@ -69,11 +69,11 @@ impl Machine {
         if self.is_being_converted(grant) {
             return Err(Refusal::Converting); // the conversion would block the ticket
         }
-        let ticket_at = self.ticket_of(zone, to).ok_or(Refusal::NoSuchTicket)?;
+        let ticket_at = self.tickets.named(zone, &to).ok_or(Refusal::NoSuchTicket)?;
         let ticket = self.tickets.at(ticket_at);
         let waits = self.is_ticket_alive(ticket) && !ticket.offered && ticket.converts().is_none();
         let passed = |wanted: Wanted| Wanted {
-            old: self.packed_mode_of(grant, wanted.lock),
+            old: self.grants.packed_mode_of(grant, wanted.lock),
             ..wanted
         };
         let wanted: Vec<Wanted> = self.wanted_by(ticket).map(passed).collect();
@@ -110,7 +110,7 @@ impl Machine {
         let ticket = self.tickets.at(at);
         let mut wanted = self.wanted_by(ticket);
         let passed = wanted.find(|wanted| {
-            let old = self.packed_mode_of(grant, wanted.lock);
+            let old = self.grants.packed_mode_of(grant, wanted.lock);
             old.is_some() && self.fits(self.locks.at(wanted.lock), wanted.packed_mode, old)
         });
         let passed = passed
@@ -129,7 +129,7 @@ impl Machine {
         let mut wanted = self.wanted_by(ticket);
         wanted.find_map(|wanted| {
             let entry = self.entry_of(session, wanted.lock)?;
-            Some(self.holds.at(entry).grant).filter(|own| *own != grant)
+            Some(self.grants.hold(entry).grant).filter(|own| *own != grant)
         })
     }
 }

@@ -15,9 +15,9 @@ use super::command::{Acquire, Command, CommandId, Life, Operation, Unheard};
 use super::dedup::RequestSource;
 use super::hold::millis;
 use super::level::Level;
-use super::list::{self, Link};
+use super::list::Link;
 use super::state::{
-    Expiry, Grant, GrantState, Outcome, Requester, Session, Ticket, TicketAction, Told, of_session,
+    Expiry, Grant, GrantState, Outcome, Requester, Session, Ticket, TicketAction, Told,
 };
 use super::table::Ref;
 use crate::ids::ZoneId;
@@ -26,7 +26,6 @@ use crate::time::ClusterTime;
 use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
-use core::mem::take;
 
 impl Ticket {
     /// Whether it wants a grant without an end.
@@ -99,13 +98,15 @@ impl Machine {
 
     /// Forgets a request that was answered with a static grant. Returns whether it was the last.
     fn was_last(&mut self, at: Ref<Grant>, request: CommandId) -> bool {
-        let GrantState::Told(told) = &mut self.grants.at_mut(at).state else {
-            return false;
-        };
-        let known = told.requests.binary_search(&request);
-        known.is_ok_and(|nth| {
-            told.requests.remove(nth);
-            told.requests.is_empty()
+        self.grants.change(at, |grant| {
+            let GrantState::Told(told) = &mut grant.state else {
+                return false;
+            };
+            let known = told.requests.binary_search(&request);
+            known.is_ok_and(|nth| {
+                told.requests.remove(nth);
+                told.requests.is_empty()
+            })
         })
     }
 
@@ -128,11 +129,10 @@ impl Machine {
         let Some(at) = found.filter(|at| self.is_alive(self.grants.at(*at))) else {
             return;
         };
-        let mut requests = match &mut self.grants.at_mut(at).state {
-            GrantState::Told(told) => take(&mut told.requests),
-            GrantState::Held(Expiry::Session { session, .. }) => {
-                let session = *session;
-                self.leave_session(at, session);
+        let mut requests = match &self.grants.at(at).state {
+            GrantState::Told(told) => told.requests.clone(),
+            GrantState::Held(Expiry::Session { .. }) => {
+                self.grants.disown(at, &mut self.sessions);
                 Vec::new()
             }
             GrantState::Held(Expiry::Lease { .. } | Expiry::Static { .. })
@@ -147,49 +147,20 @@ impl Machine {
     /// Sets the end of a static grant, and the requests that were answered with it. If there are
     /// very many, its client surely knows of it.
     fn end_static_at(&mut self, at: Ref<Grant>, until: ClusterTime, requests: Vec<CommandId>) {
-        self.grants.stop_timer(at);
         let expiry = Expiry::Static { until };
-        self.grants.at_mut(at).state = if requests.len() > ANSWERED_MAX {
+        let state = if requests.len() > ANSWERED_MAX {
             GrantState::Held(expiry)
         } else {
             GrantState::Told(Box::new(Told { expiry, requests }))
         };
-        if until < ClusterTime::MAX {
-            self.grants.set_timer(at);
-        }
+        self.grants.change(at, |grant| grant.state = state);
     }
 
-    /// Makes a static grant end with its session. The session's grants are ordered by fence, and
-    /// this one may be older than others.
+    /// Makes a static grant end with its session.
     fn end_with(&mut self, at: Ref<Grant>, session: Ref<Session>) {
         let beside = Link::alone(at);
-        let fence = self.grants.at(at).fence;
-        self.grants.at_mut(at).state = GrantState::Held(Expiry::Session { session, beside });
-        let Some(first) = self.sessions.at(session).grants else {
-            self.sessions.at_mut(session).grants = Some(at);
-            return;
-        };
-        let mut next = first;
-        loop {
-            let before = of_session(self.grants.at_mut(next)).prev;
-            if self.grants.at(before).fence < fence {
-                break;
-            }
-            next = before;
-            if next == first {
-                self.sessions.at_mut(session).grants = Some(at);
-                break;
-            }
-        }
-        list::push_back(self.grants.table_mut(), Some(next), at, of_session);
-    }
-
-    /// Removes a grant from the ring of its session.
-    pub(super) fn leave_session(&mut self, at: Ref<Grant>, session: Ref<Session>) {
-        let Some(first) = self.sessions.at(session).grants else {
-            panic!("a session's grant is in its ring");
-        };
-        let left = list::unlink(self.grants.table_mut(), first, at, of_session);
-        self.sessions.at_mut(session).grants = left;
+        let state = GrantState::Held(Expiry::Session { session, beside });
+        self.grants.change(at, |grant| grant.state = state);
+        self.grants.join_session(at, &mut self.sessions);
     }
 }

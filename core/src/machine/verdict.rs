@@ -36,13 +36,13 @@ impl Machine {
         fence: Fence,
         now: ClusterTime,
     ) -> Verdict {
-        let lock = self.lock_of(zone, key.as_bytes());
+        let lock = self.locks.named(zone, key.as_bytes());
         let lock = lock.map(|at| self.locks.at(at));
         let grant = self.grant_of(zone, key.as_bytes(), fence);
         let grant = grant.map(|at| self.grants.at(at));
         let held = lock.zip(grant.filter(|grant| self.is_held(grant, now)));
         let view = held.and_then(|(lock, grant)| {
-            let mut holds = self.holds_of(grant).map(|(_, hold)| hold);
+            let mut holds = self.grants.holds_of(grant).map(|(_, hold)| hold);
             let hold = holds.find(|hold| *self.locks.at(hold.lock).key == *key.as_bytes());
             hold.map(|hold| self.holder_view(lock, grant, hold, now))
         });
@@ -77,12 +77,12 @@ impl Machine {
     /// expired and will be removed.
     fn highest_fence(&self, lock: &Lock, now: ClusterTime) -> Option<Fence> {
         let first = lock.holders?;
-        let last = self.holds.at(first).beside.prev;
+        let last = self.grants.hold(first).beside.prev;
         let back = core::iter::successors(Some(last), |at| {
-            (*at != first).then(|| self.holds.at(*at).beside.prev)
+            (*at != first).then(|| self.grants.hold(*at).beside.prev)
         });
         let grant_of = |hold: &Hold| self.grants.at(hold.grant);
-        let mut grants = back.map(|at| grant_of(self.holds.at(at)));
+        let mut grants = back.map(|at| grant_of(self.grants.hold(at)));
         let newest = grants.find(|grant| self.is_held(grant, now));
         newest.map(|grant| grant.fence)
     }

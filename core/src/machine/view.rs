@@ -113,7 +113,7 @@ impl Machine {
 
     /// Returns a waiting claim. `None` if it has ended or expired.
     pub fn ticket(&self, zone: ZoneId, ticket: TicketId) -> Option<TicketView> {
-        let ticket = self.tickets.at(self.ticket_of(zone, ticket)?);
+        let ticket = self.tickets.at(self.tickets.named(zone, &ticket)?);
         if !self.is_ticket_alive(ticket) {
             return None;
         }
@@ -138,46 +138,44 @@ impl Machine {
     }
 
     /// The number of locks that are held or waited for, in all zones.
-    pub const fn locks_len(&self) -> usize {
+    pub fn locks_len(&self) -> usize {
         self.locks.len()
     }
 
     /// What each zone uses, ordered by zone number.
     pub fn used(&self) -> Vec<Used> {
         let count = |number: usize| u64::try_from(number).unwrap_or(u64::MAX);
-        let used = |id| {
-            self.zones.get(id).map_or_else(Used::default, |zone| Used {
-                locks: count(zone.holds + zone.entries),
-                tickets: count(zone.entries),
-                sessions: count(zone.sessions),
-            })
+        let used = |zone: &ZoneId| Used {
+            locks: count(self.grants.held_in(*zone) + self.queues.waiting_in(*zone)),
+            tickets: count(self.queues.waiting_in(*zone)),
+            sessions: count(self.sessions.open_in(*zone)),
         };
         self.shared.zones().keys().map(used).collect()
     }
 
     /// The number of grants in all zones.
-    pub const fn grants_len(&self) -> usize {
+    pub fn grants_len(&self) -> usize {
         self.grants.len()
     }
 
     /// The number of sessions in all zones.
-    pub const fn sessions_len(&self) -> usize {
+    pub fn sessions_len(&self) -> usize {
         self.sessions.len()
     }
 
     /// The number of tickets in all zones.
-    pub const fn tickets_len(&self) -> usize {
+    pub fn tickets_len(&self) -> usize {
         self.tickets.len()
     }
 
     /// The number of stored requests with keys in all zones.
-    pub const fn requests_len(&self) -> usize {
+    pub fn requests_len(&self) -> usize {
         self.requests.len()
     }
 
     /// Returns one lock, with remaining times counted from `now`.
     pub(crate) fn lock_view(&self, zone: ZoneId, key: &Key, now: ClusterTime) -> LockView {
-        let found = self.lock_of(zone, key.as_bytes());
+        let found = self.locks.named(zone, key.as_bytes());
         let view = found.map(|at| self.view_of(self.locks.at(at), key.clone(), now));
         let view = view.unwrap_or_else(|| LockView {
             key: key.clone(),
@@ -187,20 +185,24 @@ impl Machine {
             waiting: 0,
             card: None,
         });
-        let card = self.card_of(zone, key.as_bytes());
-        let card = card.map(|at| self.cards.at(at).view());
+        let card = self
+            .metadata
+            .on(zone, key.as_bytes())
+            .map(LockMetadata::view);
         LockView { card, ..view }
     }
 
     /// The number of claims that wait for a lock.
     pub(crate) fn waiting_for(&self, zone: ZoneId, key: &[u8]) -> u32 {
-        let lock = self.lock_of(zone, key);
+        let lock = self.locks.named(zone, key);
         lock.map_or(0, |at| self.queue_len(self.locks.at(at)))
     }
 
     fn queue_len(&self, lock: &Lock) -> u32 {
-        let queue = lock.queue.map(|queue| self.queues.at(queue));
-        queue.map_or(0, |queue| order::count(&self.entries, queue.entries))
+        let queue = self.queues.of(lock);
+        queue.map_or(0, |queue| {
+            order::count(self.queues.entries(), queue.entries)
+        })
     }
 
     /// The locks of a zone that are held or waited for, or have data or a gate, in no particular
@@ -215,10 +217,10 @@ impl Machine {
 
     /// The locks of a zone that have data or a gate, which are usually far fewer than all.
     pub(crate) fn written(&self, zone: ZoneId) -> impl Iterator<Item = Stored<'_>> {
-        let cards = self.cards.iter().map(|(_, card)| card);
+        let cards = self.metadata.iter().map(|(_, card)| card);
         let cards = cards.filter(move |card| card.zone == zone);
         cards.map(move |card| {
-            let lock = self.lock_of(zone, &card.key);
+            let lock = self.locks.named(zone, &card.key);
             self.as_stored(zone, &card.key, lock.map(|at| self.locks.at(at)))
         })
     }
@@ -242,7 +244,7 @@ impl Machine {
             .queue
             .into_iter()
             .flat_map(|queue| self.entries_in(self.queues.at(queue)));
-        let mut holders = self.holders(lock).map(|(grant, _)| grant);
+        let mut holders = self.grants.holders(lock).map(|(grant, _)| grant);
         holders.any(|grant| self.is_alive(grant) || self.delay_left(grant, self.stamp).is_some())
             || waiters.any(|(ticket, _)| self.is_ticket_alive(ticket))
     }
@@ -257,7 +259,7 @@ impl Machine {
     ) -> HolderView {
         HolderView {
             holder: Bytes::copy_from_slice(self.holder_name(grant)),
-            mode: self.mode_of(lock, hold.packed_mode),
+            mode: self.locks.mode_of(lock, hold.packed_mode),
             fence: grant.fence,
             session: grant.session().map(|at| self.sessions.at(at).id),
             held_ms: millis(now.since(grant.since)),
@@ -270,7 +272,7 @@ impl Machine {
 
     /// The other locks that `grant` holds besides `lock`, in order.
     fn others(&self, lock: &Lock, grant: &Grant) -> Vec<Key> {
-        let held = self.holds_of(grant);
+        let held = self.grants.holds_of(grant);
         let held = held.map(|(_, hold)| &self.locks.at(hold.lock).key);
         let others = held.filter(|key| **key != lock.key);
         others.map(|key| Key::copied(key)).collect()
@@ -286,7 +288,7 @@ impl Machine {
     ) -> WaiterView {
         WaiterView {
             holder: Bytes::copy_from_slice(self.waiter_name(ticket)),
-            mode: self.mode_of(lock, entry.packed_mode),
+            mode: self.locks.mode_of(lock, entry.packed_mode),
             ticket: ticket.id,
             waiting_ms: millis(now.since(ticket.since)),
             priority: ticket.priority(),
@@ -294,16 +296,16 @@ impl Machine {
     }
 
     fn view_of(&self, lock: &Lock, key: Key, now: ClusterTime) -> LockView {
-        let holders = self.holders(lock);
+        let holders = self.grants.holders(lock);
         let holders = holders.filter(|(grant, _)| self.is_alive(grant) && !grant.is_lost());
         let holders = holders.take(HOLDERS_SHOWN_MAX);
         let holders = holders.map(|(grant, hold)| self.holder_view(lock, grant, hold, now));
         // Only the first grants are searched. A lost one behind many holders would take too long to
         // find.
-        let delays = self.holders(lock).take(HOLDERS_SHOWN_MAX);
+        let delays = self.grants.holders(lock).take(HOLDERS_SHOWN_MAX);
         let delays = delays.filter(|(grant, _)| self.delay_left(grant, now).is_some());
         let delays = delays.map(|(grant, hold)| self.blocker(lock, grant, hold, now));
-        let queue = lock.queue.map(|queue| self.queues.at(queue));
+        let queue = self.queues.of(lock);
         let waiters = queue.into_iter().flat_map(|queue| self.entries_in(queue));
         let waiters = waiters.filter(|(ticket, _)| self.is_ticket_alive(ticket));
         let waiters = waiters.take(WAITERS_SHOWN_MAX);
@@ -355,7 +357,6 @@ impl<'a> Stored<'a> {
     }
 
     fn card(&self) -> Option<&'a LockMetadata> {
-        let at = self.machine.card_of(self.zone, self.key)?;
-        Some(self.machine.cards.at(at))
+        self.machine.metadata.on(self.zone, self.key)
     }
 }

@@ -50,7 +50,7 @@ impl Machine {
         id: TicketId,
         now: ClusterTime,
     ) -> Option<BlockedView> {
-        let ticket = self.tickets.at(self.ticket_of(zone, id)?);
+        let ticket = self.tickets.at(self.tickets.named(zone, &id)?);
         Some(BlockedView {
             claim: self.waiting_view(zone, id, now)?,
             session: self.session_waiting(ticket),
@@ -62,7 +62,7 @@ impl Machine {
         if ticket.offered {
             return Vec::new();
         }
-        let entries = self.entries_of(ticket);
+        let entries = self.queues.entries_of(ticket);
         let by = entries.flat_map(|(at, entry)| self.before_entry(ticket, at, entry));
         by.take(BLOCKERS_SHOWN_MAX).collect()
     }
@@ -83,7 +83,7 @@ impl Machine {
             return Vec::new();
         }
         let lock = self.locks.at(wanted.lock);
-        let holders = self.holders(lock).take(BLOCKERS_SOUGHT_MAX);
+        let holders = self.grants.holders(lock).take(BLOCKERS_SOUGHT_MAX);
         let others = holders
             .filter(|(grant, hold)| Some(hold.grant) != ticket.converts() && self.is_alive(grant));
         let others = others.map(|(grant, _)| BlockerView {
@@ -95,9 +95,9 @@ impl Machine {
         let mut by: Vec<_> = others.take(BLOCKERS_SHOWN_MAX).collect();
         if by.is_empty() {
             // The lock is free, but the claim before this one also waits for other locks.
-            let next = order::beside(&self.entries, at, Side::Before);
+            let next = order::beside(self.queues.entries(), at, Side::Before);
             by.extend(next.map(|next| {
-                let next = self.tickets.at(self.entries.at(next).ticket);
+                let next = self.tickets.at(self.queues.entry(next).ticket);
                 BlockerView {
                     key: Key::copied(&lock.key),
                     holder: Bytes::copy_from_slice(self.waiter_name(next)),

@@ -9,30 +9,21 @@
 use super::Machine;
 use super::answer::{Answer, Event, Refusal};
 use super::command::Life;
-use super::convert::conversion_hash;
 use super::history::What;
 use super::hold::{Terms, Wanted};
-use super::holder_counts::Conversions;
 use super::key::Key;
-use super::list;
-use super::order::{self, Node, Side};
+use super::order::{self, Side};
 use super::parts::{Part, Parts};
 use super::queue_key::QueueKey;
 use super::state::{
-    Ending, Grant, Lock, Outcome, QueueEntry, Requester, Ticket, TicketAction, WaitQueue, Work,
-    asked_by,
+    Ending, Grant, Outcome, QueueEntry, Requester, Ticket, TicketAction, WaitQueue, Work,
 };
 use super::table::Ref;
 use crate::config::Access;
-use crate::hash::hash64;
 use crate::ids::{TicketId, ZoneId};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
-
-pub(super) fn ticket_hash(id: TicketId) -> u64 {
-    hash64(&id.get().to_le_bytes())
-}
 
 /// The position of a claim with this many claims before it in each of its queues. A claim that is
 /// ahead in two queues counts twice. For a claim for any of several locks only the shortest queue
@@ -46,13 +37,6 @@ pub(super) fn position_behind(before: impl Iterator<Item = u64>, any: bool) -> u
 }
 
 impl Machine {
-    /// The ticket with this number in this zone. Its wait may be over.
-    pub(super) fn ticket_of(&self, zone: ZoneId, id: TicketId) -> Option<Ref<Ticket>> {
-        self.tickets.find(ticket_hash(id), |ticket| {
-            ticket.id == id && ticket.zone == zone
-        })
-    }
-
     /// Whether the claim still waits, or its offer is still valid.
     pub(super) fn is_ticket_alive(&self, ticket: &Ticket) -> bool {
         ticket.deadline > self.stamp
@@ -68,19 +52,9 @@ impl Machine {
         grant.is_none_or(|grant| self.is_alive(grant))
     }
 
-    /// The queue entries of a claim, in the order of keys.
-    pub(super) fn entries_of(
-        &self,
-        ticket: &Ticket,
-    ) -> impl Iterator<Item = (Ref<QueueEntry>, &QueueEntry)> {
-        let and_record = |at| (at, self.entries.at(at));
-        let first = ticket.entries.map(and_record);
-        core::iter::successors(first, move |(_, entry)| entry.next.map(and_record))
-    }
-
     /// The locks that a claim waits for, in the order of keys.
     pub(super) fn wanted_by(&self, ticket: &Ticket) -> impl Iterator<Item = Wanted> {
-        self.entries_of(ticket).map(|(_, entry)| Wanted {
+        self.queues.entries_of(ticket).map(|(_, entry)| Wanted {
             lock: self.queues.at(entry.queue).lock,
             packed_mode: entry.packed_mode,
             old: entry.old,
@@ -94,26 +68,21 @@ impl Machine {
             let lock = self.locks.at(wanted.lock);
             Part {
                 key: Key::copied(&lock.key),
-                mode: self.mode_of(lock, wanted.packed_mode),
+                mode: self.locks.mode_of(lock, wanted.packed_mode),
             }
         }))
     }
 
     /// The position of a waiting claim.
     pub(super) fn position(&self, ticket: &Ticket) -> u64 {
-        let entries = self.entries_of(ticket);
-        let before = entries.map(|(at, _)| u64::from(order::rank(&self.entries, at)));
+        let entries = self.queues.entries_of(ticket);
+        let before = entries.map(|(at, _)| u64::from(order::rank(self.queues.entries(), at)));
         position_behind(before, ticket.wants_any())
-    }
-
-    /// The next entry to serve: the first that is not being offered the lock.
-    pub(super) fn front(&self, queue: &WaitQueue) -> Option<Ref<QueueEntry>> {
-        order::nth(&self.entries, queue.entries, queue.offered)
     }
 
     /// The turn of the claim at this entry, which orders the queue.
     pub(super) fn queue_key_at(&self, at: Ref<QueueEntry>) -> QueueKey {
-        self.tickets.at(self.entries.at(at).ticket).queue_key()
+        self.tickets.at(self.queues.entry(at).ticket).queue_key()
     }
 
     /// Adds a claim to the queues of its locks. `wanted` is in the order of keys.
@@ -127,7 +96,7 @@ impl Machine {
     ) -> Ref<Ticket> {
         let at = self.tickets.vacant();
         let requester = requester(at);
-        self.tickets.insert(Ticket {
+        let ticket = Ticket {
             id,
             zone,
             entries: None,
@@ -137,116 +106,34 @@ impl Machine {
             offered: false,
             callers: None,
             requester,
-        });
-        self.index_conversion(at);
-        self.enlist_ticket(at);
+        };
+        self.tickets.insert(ticket, &mut self.sessions);
         let mut next = None;
         for wanted in wanted.iter().rev().copied() {
             next = Some(self.stand(at, wanted, next));
         }
-        self.tickets.at_mut(at).entries = next;
+        self.tickets.change(at, |ticket| ticket.entries = next);
         let ticket = self.tickets.at(at);
-        self.count_locks(ticket.user(), self.locks_counted(ticket));
+        self.users.count(ticket.user(), self.locks_counted(ticket));
         self.note_ticket(at, What::Waits);
         at
     }
 
+    /// Adds a claim to the queue of a lock. `next` is its entry for the next lock.
     pub(super) fn stand(
         &mut self,
         ticket: Ref<Ticket>,
-        Wanted {
-            lock,
-            packed_mode,
-            old,
-        }: Wanted,
+        wanted: Wanted,
         next: Option<Ref<QueueEntry>>,
     ) -> Ref<QueueEntry> {
-        let queue = self.queue_for(lock);
-        let at = self.entries.insert(QueueEntry {
-            ticket,
-            queue,
-            node: Node::alone(),
-            next,
-            packed_mode,
-            old,
-        });
-        self.join_queue(at);
-        at
-    }
-
-    /// Adds a new ticket to the timers and to its session.
-    pub(super) fn enlist_ticket(&mut self, at: Ref<Ticket>) {
-        self.tickets.set_timer(at);
-        if let Some(session) = self.tickets.at(at).session() {
-            let first = self.sessions.at(session).tickets;
-            let first = list::push_back(self.tickets.table_mut(), first, at, asked_by);
-            self.sessions.at_mut(session).tickets = Some(first);
-        }
-    }
-
-    /// Counts a new queue entry, and adds it to its queue.
-    pub(super) fn join_queue(&mut self, at: Ref<QueueEntry>) {
-        self.step_in(at);
-        let zone = self.tickets.at(self.entries.at(at).ticket).zone;
-        self.zones.entry(zone).or_default().entries += 1;
-    }
-
-    /// Adds an entry to its queue, ordered by turn. A lock that is being offered is reserved.
-    fn step_in(&mut self, at: Ref<QueueEntry>) {
-        let entry = self.entries.at(at);
-        let (queue_at, packed_mode, old) = (entry.queue, entry.packed_mode, entry.old);
-        let ticket = self.tickets.at(entry.ticket);
-        let (queue_key, offered) = (ticket.queue_key(), ticket.offered);
-        if offered {
-            self.take(self.queues.at(queue_at).lock, packed_mode);
-        }
-        let (tickets, queue) = (&self.tickets, self.queues.at_mut(queue_at));
-        let is_before = |entry: &QueueEntry| tickets.at(entry.ticket).queue_key() < queue_key;
-        queue.entries = Some(order::insert(
-            &mut self.entries,
-            queue.entries,
-            at,
-            is_before,
-        ));
-        if offered {
-            queue.offered += 1;
-        } else if let Some(old) = old {
-            queue.conversions.add(old, packed_mode);
-        }
+        self.queues
+            .insert((ticket, wanted), next, &self.tickets, &mut self.locks)
     }
 
     /// Removes an entry from its queue, and marks the lock for [`Self::wake`].
     fn step_out(&mut self, at: Ref<QueueEntry>, offered: bool) {
-        let entry = self.entries.at(at);
-        let (queue_at, packed_mode, old) = (entry.queue, entry.packed_mode, entry.old);
-        let queue = self.queues.at_mut(queue_at);
-        let lock_at = queue.lock;
-        let Some(root) = queue.entries else {
-            panic!("a place is in its line");
-        };
-        queue.entries = order::remove(&mut self.entries, root, at);
-        if offered {
-            queue.offered -= 1;
-            self.give(lock_at, packed_mode);
-        } else if let Some(old) = old {
-            queue.conversions.remove(old, packed_mode);
-        }
+        let lock_at = self.queues.step_out(at, offered, &mut self.locks);
         self.woken.push_back(lock_at);
-    }
-
-    fn queue_for(&mut self, lock_at: Ref<Lock>) -> Ref<WaitQueue> {
-        if let Some(queue) = self.locks.at(lock_at).queue {
-            return queue;
-        }
-        let queue = self.queues.insert(WaitQueue {
-            lock: lock_at,
-            entries: None,
-            offered: 0,
-            conversions: Conversions::default(),
-            in_work: false,
-        });
-        self.locks.at_mut(lock_at).queue = Some(queue);
-        queue
     }
 
     /// Serves the first claim of a queue if it is first in all of its queues and fits, or if its
@@ -257,10 +144,10 @@ impl Machine {
         dead_are_free: bool,
         events: &mut Vec<Event>,
     ) {
-        let Some(front) = self.front(self.queues.at(queue_at)) else {
+        let Some(front) = self.queues.front(self.queues.at(queue_at)) else {
             return;
         };
-        let at = self.entries.at(front).ticket;
+        let at = self.queues.entry(front).ticket;
         let ticket = self.tickets.at(at);
         let alive = self.is_ticket_alive(ticket);
         if alive && ticket.is_passed_over() {
@@ -303,7 +190,7 @@ impl Machine {
     fn beyond(&self, ticket: &Ticket) -> Option<u32> {
         self.wanted_by(ticket).find_map(|wanted| {
             let n = wanted.packed_mode.permits()?;
-            let capacity = self.capacity(self.locks.at(wanted.lock))?;
+            let capacity = self.locks.capacity(self.locks.at(wanted.lock))?;
             (n > capacity).then_some(capacity)
         })
     }
@@ -323,20 +210,21 @@ impl Machine {
 
     /// The number of locks that a claim waits for.
     pub(super) fn keys_wanted(&self, at: Ref<Ticket>) -> usize {
-        self.entries_of(self.tickets.at(at)).count()
+        self.queues.entries_of(self.tickets.at(at)).count()
     }
 
     /// The number of locks to process when a claim is served. A conversion grants all locks of its
     /// grant again.
     pub(super) fn keys_touched(&self, at: Ref<Ticket>) -> usize {
         let converts = self.tickets.at(at).converts();
-        converts.map_or_else(|| self.keys_wanted(at), |grant| self.keys_held(grant))
+        converts.map_or_else(
+            || self.keys_wanted(at),
+            |grant| self.grants.keys_held(grant),
+        )
     }
 
     pub(super) fn defer(&mut self, queue_at: Ref<WaitQueue>) {
-        let queue = self.queues.at_mut(queue_at);
-        if !queue.in_work {
-            queue.in_work = true;
+        if !self.queues.set_in_work(queue_at, true) {
             self.work.push_back(Work::Queue(queue_at));
         }
     }
@@ -344,8 +232,8 @@ impl Machine {
     /// Removes offers that were not confirmed in time, so that they block no claim. They are first
     /// in their queue, ordered by their end.
     pub(super) fn drop_dead_offers(&mut self, queue_at: Ref<WaitQueue>, events: &mut Vec<Event>) {
-        while let Some(first) = order::nth(&self.entries, self.queues.at(queue_at).entries, 0) {
-            let at = self.entries.at(first).ticket;
+        while let Some(first) = self.queues.first(self.queues.at(queue_at)) {
+            let at = self.queues.entry(first).ticket;
             let ticket = self.tickets.at(at);
             let is_due = ticket.offered && !self.is_ticket_alive(ticket);
             if !is_due || !self.has_room_for(at, true) {
@@ -369,13 +257,15 @@ impl Machine {
     pub(super) fn rejoin_queue(&mut self, at: Ref<Ticket>, change: impl FnOnce(&mut Ticket)) {
         let ticket = self.tickets.at(at);
         let was_offered = ticket.offered;
-        let entries: Vec<Ref<QueueEntry>> = self.entries_of(ticket).map(|(at, _)| at).collect();
+        let entries: Vec<Ref<QueueEntry>> =
+            self.queues.entries_of(ticket).map(|(at, _)| at).collect();
         entries
             .iter()
             .for_each(|at| self.step_out(*at, was_offered));
-        change(self.tickets.at_mut(at));
-        entries.iter().for_each(|at| self.step_in(*at));
-        self.tickets.set_timer(at);
+        self.tickets.change(at, change);
+        for at in entries {
+            self.queues.step_in(at, &self.tickets, &mut self.locks);
+        }
     }
 
     /// Turns a waiting claim into a grant, whose ttl starts at once. A static grant lives with its
@@ -497,19 +387,9 @@ impl Machine {
     pub(super) fn leave(&mut self, at: Ref<Ticket>) -> Ticket {
         self.note_ticket(at, What::Left);
         let ticket = self.tickets.at(at);
-        if let Some(grant) = ticket.converts() {
-            self.conversion_index.remove(conversion_hash(grant), at);
-        }
-        if let Some(session) = ticket.session() {
-            let Some(first) = self.sessions.at(session).tickets else {
-                panic!("a session's ticket is in its ring");
-            };
-            let left = list::unlink(self.tickets.table_mut(), first, at, asked_by);
-            self.sessions.at_mut(session).tickets = left;
-        }
-        let ticket = self.tickets.at(at);
-        self.discount_locks(ticket.user(), self.locks_counted(ticket));
-        let ticket = self.tickets.remove(at);
+        self.users
+            .discount(ticket.user(), self.locks_counted(ticket));
+        let ticket = self.tickets.remove(at, &mut self.sessions);
         let mut next = ticket.entries;
         while let Some(at) = next {
             next = self.give_up(at, ticket.offered, ticket.zone);
@@ -525,8 +405,7 @@ impl Machine {
         zone: ZoneId,
     ) -> Option<Ref<QueueEntry>> {
         self.step_out(at, offered);
-        self.zones.entry(zone).or_default().entries -= 1;
-        self.entries.remove(at).next
+        self.queues.remove(at, zone)
     }
 
     /// The entries of a queue, in order.
@@ -534,7 +413,7 @@ impl Machine {
         &self,
         queue: &WaitQueue,
     ) -> impl Iterator<Item = (&Ticket, &QueueEntry)> {
-        self.entries_from(order::nth(&self.entries, queue.entries, 0))
+        self.entries_from(self.queues.first(queue))
     }
 
     /// This entry and those behind it.
@@ -542,10 +421,11 @@ impl Machine {
         &self,
         first: Option<Ref<QueueEntry>>,
     ) -> impl Iterator<Item = (&Ticket, &QueueEntry)> {
-        let all =
-            core::iter::successors(first, |at| order::beside(&self.entries, *at, Side::After));
+        let all = core::iter::successors(first, |at| {
+            order::beside(self.queues.entries(), *at, Side::After)
+        });
         all.map(|at| {
-            let entry = self.entries.at(at);
+            let entry = self.queues.entry(at);
             (self.tickets.at(entry.ticket), entry)
         })
     }

@@ -7,6 +7,7 @@ mod written;
 mod wrong;
 
 use crate::draw::{Again, Ask, Asked, Who};
+use crate::model::commands::make_other;
 use crate::observe::{Known, Observation};
 use bytes::Bytes;
 use callers::Caller;
@@ -16,7 +17,7 @@ use tenure_core::config::{Access, Change};
 use tenure_core::ids::{Boot, ChangeId, Fence, NodeId, SessionId, TicketId, Version, ZoneId};
 use tenure_core::machine::answer::{Answer, Event, Grant};
 use tenure_core::machine::command::{
-    Cause, Client, Command, CommandId, Configure, Force, Kill, Life, Mode, Operation, Validity,
+    Cause, Client, Command, CommandId, Configure, Force, Kill, Mode, Operation, Validity,
 };
 use tenure_core::machine::key::{Key, Value};
 use tenure_core::machine::level::Level;
@@ -415,36 +416,7 @@ impl Book {
                 }
                 _ => return None,
             },
-            Again::OtherRequest => match &mut command.operation {
-                Operation::Acquire(claim) => {
-                    claim.parts = Parts::one(self.known.keys[0].clone(), Mode::Null);
-                    claim.life = Life::Static;
-                    claim.reentrant = false;
-                    claim.any = None;
-                }
-                Operation::Release { key, .. } | Operation::Pass { key, .. } => {
-                    key.clone_from(&self.known.keys[1])
-                }
-                Operation::Cancel { ticket } | Operation::Transfer { to: ticket, .. } => {
-                    *ticket = TicketId::new(ticket.get() + 1);
-                }
-                Operation::OpenSession { ttl_ms, .. } => *ttl_ms += 1,
-                Operation::CloseSession { session } => *session = SessionId::new(session.get() + 1),
-                Operation::Kill(kill) => kill.cause.reason.push('!'),
-                Operation::Force(force) => force.cause.reason.push('!'),
-                Operation::Convert(convert) => {
-                    convert.parts = Parts::one(self.known.keys[0].clone(), Mode::ConcurrentWrite);
-                }
-                Operation::Resize { capacity, .. } => *capacity += 1,
-                Operation::Write(write) => write.value = Some(Bytes::from_static(b"other")),
-                Operation::Renew { .. }
-                | Operation::Detach { .. }
-                | Operation::Confirm { .. }
-                | Operation::CallerLeft { .. }
-                | Operation::Unheard { .. }
-                | Operation::KeepAlive { .. }
-                | Operation::Configure(_) => return None,
-            },
+            Again::OtherRequest => make_other(&mut command.operation, &self.known.keys)?,
         }
         Some(command)
     }

@@ -47,7 +47,7 @@ mod cards;
 mod choice;
 mod claims;
 mod closed;
-mod commands;
+pub(crate) mod commands;
 mod compatible;
 mod connections;
 mod convert;

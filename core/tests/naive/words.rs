@@ -1,8 +1,9 @@
 //! Names for all events, so that a test can check that each occurs.
 
+use crate::model::commands::answer_word;
 use crate::queue_key::QueueKey;
-use tenure_core::machine::answer::{Answer, Event, Grant, Loss, Refusal, Table};
-use tenure_core::machine::command::{Client, Command, Life, Operation};
+use tenure_core::machine::answer::{Answer, Event, Loss, Refusal, Table};
+use tenure_core::machine::command::{Client, Command, Operation};
 
 /// The name of every event. The only drawn changes of the configuration close and open a zone.
 pub(crate) const WORDS: &[&str] = &[
@@ -184,53 +185,7 @@ const fn one_of_many(answer: &Answer) -> Option<&'static str> {
     })
 }
 
-fn answer_word(answer: &Answer) -> &'static str {
-    match answer {
-        Answer::Granted(grant) if grant.replayed => "replayed",
-        Answer::Granted(grant) if expires(grant) => "granted: static, and expires",
-        Answer::Granted(grant) if grant.entered > 1 => "granted: entered again",
-        Answer::Granted(_) => "granted",
-        Answer::Queued { .. } => "queued",
-        Answer::Offered { .. } => "offered",
-        Answer::Released { already: true, .. } => "released: already",
-        Answer::Released { entered: 0, .. } => "released",
-        Answer::Released { .. } => "released: once",
-        Answer::Transferred { .. } => "handed on",
-        Answer::Renewed {
-            revoked_ms: Some(_),
-            ..
-        } => "renewed: revoked",
-        Answer::Renewed { .. } => "renewed",
-        Answer::Cancelled { .. } => "cancelled",
-        Answer::SessionOpened { .. } => "opened",
-        Answer::KeptAlive { taken, .. } if taken.iter().any(|one| one.remaining_ms > 0) => {
-            "kept alive: revoked"
-        }
-        Answer::KeptAlive { taken, .. } if !taken.is_empty() => "kept alive: taken",
-        Answer::KeptAlive { .. } => "kept alive",
-        Answer::SessionClosed { .. } => "closed",
-        Answer::Resized { .. } => "resized",
-        Answer::Written { version } if version.get() == 0 => "written: nothing is left",
-        Answer::Written { .. } => "written",
-        Answer::Passed { gate } if gate.get() == 0 => "gate taken away",
-        Answer::Passed { .. } => "passed",
-        Answer::Converted { .. } => "converted",
-        Answer::Forced { hard: false, .. } => "revoked",
-        Answer::Forced { .. } => "forced",
-        Answer::Killed { .. } => "killed",
-        Answer::Configured { .. } => "configured",
-        Answer::Refused(Refusal::Held { by }) if by.iter().any(|one| one.delay_ms.is_some()) => {
-            "refused: held in a lock delay"
-        }
-        Answer::Refused(refusal) => refusal_word(refusal),
-    }
-}
-
-fn expires(grant: &Grant) -> bool {
-    grant.life == Life::Static && grant.remaining_ms.is_some()
-}
-
-const fn refusal_word(refusal: &Refusal) -> &'static str {
+pub(crate) const fn refusal_word(refusal: &Refusal) -> &'static str {
     match refusal {
         Refusal::Held { .. } => "refused: held",
         Refusal::WaitTimeout { .. } => "refused: wait-timeout",

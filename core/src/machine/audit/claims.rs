@@ -7,6 +7,7 @@ use crate::machine::holder_counts::{Conversions, HolderCounts, PackedMode};
 use crate::machine::state::{
     Expiry, Grant, GrantState, Hold, Lock, Outcome, Requester, Ticket, TicketAction, WaitQueue,
 };
+use crate::machine::store::Tabled;
 use crate::machine::table::Ref;
 use crate::machine::{Machine, Origin};
 use crate::time::ClusterTime;
@@ -43,19 +44,22 @@ impl Machine {
         holder_counts.sort_unstable();
         holder_counts.dedup();
         must(
-            holder_counts.len() == self.holder_counts.len(),
+            holder_counts.len() == HolderCounts::table(self).len(),
             "each shared lock has holder counts of its own",
         )
     }
 
     /// Recounts the holders of a lock and the claims that it is offered to.
     fn audit_holder_counts(&self, lock: &Lock) -> Checked {
-        let held = self.holders(lock).map(|(_, hold)| (hold.packed_mode, None));
-        let queue = lock.queue.map(|queue| self.queues.at(queue));
+        let held = self
+            .grants
+            .holders(lock)
+            .map(|(_, hold)| (hold.packed_mode, None));
+        let queue = self.queues.of(lock);
         let queue = queue.into_iter().flat_map(|queue| self.entries_in(queue));
         let offered = queue.filter(|(ticket, _)| ticket.offered);
         let mut all = held.chain(offered.map(|(_, entry)| (entry.packed_mode, entry.old)));
-        let Some(counts) = lock.counts.map(|at| self.holder_counts.at(at)) else {
+        let Some(counts) = self.locks.counts(lock) else {
             let is_exclusive = all
                 .next()
                 .is_none_or(|(packed_mode, _)| packed_mode == PackedMode::EXCLUSIVE);
@@ -71,9 +75,10 @@ impl Machine {
                 let is_shared = all.any(|&(packed_mode, _)| packed_mode != PackedMode::EXCLUSIVE);
                 (HolderCounts::beside(false), is_shared)
             }
-            HolderCounts::Permits { capacity, .. } => {
-                (HolderCounts::of_permits(*capacity), self.is_used(lock))
-            }
+            HolderCounts::Permits { capacity, .. } => (
+                HolderCounts::of_permits(*capacity),
+                self.queues.is_used(lock),
+            ),
         };
         must(is_needed, "a lock that is not shared has no holder counts")?;
         for &(packed_mode, old) in &all {
@@ -127,7 +132,7 @@ impl Machine {
         let mut before = Conversions::default();
         for (ticket, entry) in self.entries_in(queue) {
             let converts = ticket.converts();
-            let held = converts.and_then(|grant| self.packed_mode_of(grant, queue.lock));
+            let held = converts.and_then(|grant| self.grants.packed_mode_of(grant, queue.lock));
             must(
                 held.is_some() == converts.is_some() && held == entry.old,
                 "a converted lock is held",
@@ -150,7 +155,7 @@ impl Machine {
     pub(super) fn audit_grants(&self) -> Checked {
         for (_, grant) in self.grants.iter() {
             let mut keys = Keys::default();
-            for (_, hold) in self.holds_of(grant) {
+            for (_, hold) in self.grants.holds_of(grant) {
                 let lock = self.locks.at(hold.lock);
                 must(lock.zone == grant.zone, "a grant holds in its own zone")?;
                 keys.take(&lock.key)?;
@@ -197,7 +202,7 @@ impl Machine {
             entry == Some(at) && hold.packed_mode.permits().is_none()
         };
         must(
-            !self.is_alive(grant) || self.holds_of(grant).all(is_found),
+            !self.is_alive(grant) || self.grants.holds_of(grant).all(is_found),
             "a session finds what it may enter again",
         )
     }
@@ -244,7 +249,10 @@ impl Machine {
         must(told.count() == waits, "a retry finds a ticket that waits")?;
         let listed = self.tickets.iter();
         let listed = listed.map(|(at, _)| self.keys_wanted(at)).sum::<usize>();
-        must(listed == self.entries.len(), "tickets list all places")
+        must(
+            listed == self.queues.entries().len(),
+            "tickets list all places",
+        )
     }
 
     fn audit_action(&self, ticket: &Ticket) -> Checked {
@@ -273,7 +281,10 @@ impl Machine {
             life == Life::Session || !reentrant,
             "only a lock that lives with its session is re-entrant",
         )?;
-        let mut shares = self.entries_of(ticket).map(|(_, entry)| entry.packed_mode);
+        let mut shares = self
+            .queues
+            .entries_of(ticket)
+            .map(|(_, entry)| entry.packed_mode);
         must(
             !reentrant || shares.all(|packed_mode| packed_mode.permits().is_none()),
             "permits are never re-entrant",
@@ -286,7 +297,7 @@ impl Machine {
         let others = callers.map_or(&[][..], |callers| &callers.others);
         let is_chosen = matches!(ticket.action, TicketAction::Take { any: false, .. });
         must(
-            others.is_empty() || is_chosen && self.entries_of(ticket).count() == 1,
+            others.is_empty() || is_chosen && self.queues.entries_of(ticket).count() == 1,
             "a claim that was offered one of several locks waits for that one",
         )?;
         let mut entries = self.wanted_by(ticket);
@@ -304,7 +315,7 @@ impl Machine {
 
     fn audit_ticket(&self, at: Ref<Ticket>, ticket: &Ticket) -> Checked {
         let mut keys = Keys::default();
-        for (_, entry) in self.entries_of(ticket) {
+        for (_, entry) in self.queues.entries_of(ticket) {
             let queue = self.queues.at(entry.queue);
             let lock = self.locks.at(queue.lock);
             must(entry.ticket == at, "a ticket's place is its own")?;
@@ -320,7 +331,7 @@ impl Machine {
         };
         let is_passed = ticket.offered || ticket.is_passed_over();
         let stands = self.is_ticket_alive(ticket) && !is_passed && is_due();
-        let mut queues = self.entries_of(ticket).map(|(_, entry)| entry.queue);
+        let mut queues = self.queues.entries_of(ticket).map(|(_, entry)| entry.queue);
         must(
             !stands || queues.any(|queue| self.queues.at(queue).in_work),
             "a waiting claim is blocked",

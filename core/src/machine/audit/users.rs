@@ -29,9 +29,7 @@ impl Machine {
             let own = all.iter().filter(|(of, _)| *of == Some(at));
             let locks: usize = own.map(|(_, locks)| locks).sum();
             must(user.locks == locks, "the locks of a user are counted")?;
-            let found = self.user_of(user.zone, &user.name);
-            must(found == Some(at), "a user is found by name")?;
         }
-        must(self.users.is_sound(), "a user is found by name")
+        must(self.users.is_sound(|_| false), "a user is found by name")
     }
 }

@@ -82,7 +82,7 @@ impl Digest<'_> {
             self.bytes(part.key.as_bytes());
         }
         self.number(grant.fence.get());
-        self.life(grant.life);
+        self.number(grant.life.number());
         self.session(grant.session);
         self.bytes(&grant.holder);
         self.option(grant.remaining_ms);

@@ -4,7 +4,6 @@
 use super::{Key, text};
 use alloc::format;
 use alloc::string::String;
-use core::fmt;
 
 /// Why a path may not be the lock that its author meant.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -73,14 +72,10 @@ impl Key {
     /// A path in quotes, which [`Key::from_text`] always parses as a path. Pairs are written as
     /// usual.
     pub fn in_quotes(&self) -> String {
-        struct Quoted<'a>(&'a str);
-        impl fmt::Display for Quoted<'_> {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                text::quote(self.0, f)
-            }
-        }
-        self.path()
-            .map_or_else(|| format!("{self}"), |path| format!("{}", Quoted(&path)))
+        self.path().map_or_else(
+            || format!("{self}"),
+            |path| format!("{}", text::Quoted(&path)),
+        )
     }
 }
 

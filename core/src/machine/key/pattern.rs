@@ -4,7 +4,6 @@ use super::{Key, KeyError, path_prefix, text};
 use crate::config::Locks;
 use alloc::string::{String, ToString};
 use bytes::Bytes;
-use core::fmt;
 
 /// Parses a pattern. A `*` at the end stands for the rest of a path, and a single `*` for all
 /// locks. A path with another `*` must be in quotes.
@@ -45,18 +44,10 @@ pub fn locks_text(locks: &Locks) -> String {
         Locks::One(one) => key(one).map_or_else(
             || odd(one),
             |key| match key.path() {
-                Some(path) if path.contains('*') => Quoted(&path).to_string(),
+                Some(path) if path.contains('*') => text::Quoted(&path).to_string(),
                 Some(_) | None => key.to_string(),
             },
         ),
-    }
-}
-
-struct Quoted<'a>(&'a str);
-
-impl fmt::Display for Quoted<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        text::quote(self.0, f)
     }
 }
 

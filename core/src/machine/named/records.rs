@@ -3,23 +3,22 @@
 use super::Named;
 use crate::ids::{Fence, RequestId, SessionId, TicketId, ZoneId};
 use crate::machine::index::Hasher;
-use crate::machine::session::session_hash;
 use crate::machine::state::{Grant, Lock, LockMetadata, Request, Session, Ticket, User};
-use crate::machine::wait_queue::ticket_hash;
 use crate::time::ClusterTime;
 
-/// Records that have a text as their name, unique in a zone. They never become due.
-macro_rules! named_in_zone {
+/// Records that have a text as their name. They never become due.
+macro_rules! named_by_text {
     ($($record:ident by $name:ident;)+) => {$(
         impl Named for $record {
+            type Name = [u8];
             type Due = ();
 
-            fn name(&self, hasher: Hasher) -> Option<u64> {
-                Some(hasher.hash(self.zone, &self.$name))
+            fn hash(hasher: Hasher, zone: ZoneId, name: &[u8]) -> u64 {
+                hasher.hash(zone, name)
             }
 
-            fn has_name_of(&self, other: &Self) -> bool {
-                self.zone == other.zone && self.$name == other.$name
+            fn name(&self) -> Option<(ZoneId, &[u8])> {
+                Some((self.zone, &self.$name))
             }
 
             fn due(&self) {}
@@ -27,71 +26,53 @@ macro_rules! named_in_zone {
     )+};
 }
 
-named_in_zone! {
+named_by_text! {
     Lock by key;
     LockMetadata by key;
     User by name;
 }
 
-impl Named for Grant {
-    /// Two zones may use the same fence.
-    type Due = (ClusterTime, Fence, ZoneId);
+/// Records that have a number as their name while `found` is true, and that become `due`.
+macro_rules! named_by_number {
+    ($($record:ident $it:ident by $field:ident: $name:ty, found: $found:expr, due: $due:expr;)+) => {$(
+        impl Named for $record {
+            type Name = $name;
+            // Two zones may use the same number.
+            type Due = (ClusterTime, $name, ZoneId);
 
-    fn name(&self, hasher: Hasher) -> Option<u64> {
-        Some(hasher.fence(self.zone, self.fence))
-    }
+            fn hash(hasher: Hasher, zone: ZoneId, name: &$name) -> u64 {
+                hasher.hash(zone, &name.get().to_le_bytes())
+            }
 
-    fn has_name_of(&self, other: &Self) -> bool {
-        self.zone == other.zone && self.fence == other.fence
-    }
+            fn name(&self) -> Option<(ZoneId, &$name)> {
+                let $it = self;
+                $found.then_some(($it.zone, &$it.$field))
+            }
 
-    fn due(&self) -> Self::Due {
-        (self.deadline(), self.fence, self.zone)
-    }
+            fn due(&self) -> Self::Due {
+                let $it = self;
+                ($due, $it.$field, $it.zone)
+            }
+        }
+    )+};
 }
 
-impl Named for Ticket {
-    type Due = (ClusterTime, TicketId);
-
-    fn name(&self, _: Hasher) -> Option<u64> {
-        Some(ticket_hash(self.id))
-    }
-
-    fn has_name_of(&self, other: &Self) -> bool {
-        self.zone == other.zone && self.id == other.id
-    }
-
-    fn due(&self) -> Self::Due {
-        (self.deadline, self.id)
-    }
-}
-
-impl Named for Session {
-    type Due = (ClusterTime, SessionId);
-
-    /// A session that has ended is not found any more.
-    fn name(&self, _: Hasher) -> Option<u64> {
-        self.ending.is_none().then(|| session_hash(self.id))
-    }
-
-    fn has_name_of(&self, other: &Self) -> bool {
-        self.zone == other.zone && self.id == other.id
-    }
-
-    fn due(&self) -> Self::Due {
-        (self.deadline, self.id)
-    }
+named_by_number! {
+    Grant it by fence: Fence, found: true, due: it.deadline();
+    Ticket it by id: TicketId, found: true, due: it.deadline;
+    Session it by id: SessionId, found: it.ending.is_none(), due: it.deadline;
 }
 
 impl Named for Request {
+    type Name = RequestId;
     type Due = (ClusterTime, ZoneId, RequestId);
 
-    fn name(&self, hasher: Hasher) -> Option<u64> {
-        Some(hasher.request(self.zone, self.id))
+    fn hash(hasher: Hasher, zone: ZoneId, name: &RequestId) -> u64 {
+        hasher.hash(zone, &name.get().to_le_bytes())
     }
 
-    fn has_name_of(&self, other: &Self) -> bool {
-        self.zone == other.zone && self.id == other.id
+    fn name(&self) -> Option<(ZoneId, &RequestId)> {
+        Some((self.zone, &self.id))
     }
 
     fn due(&self) -> Self::Due {

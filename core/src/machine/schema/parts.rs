@@ -8,12 +8,14 @@ macro_rules! parts {
         { $part:ident $head:tt $rest:tt }
         commands_with $proof:ident {$(
             $(#[$p_doc:meta])* $p:ident { $($(#[$pf_doc:meta])* $pf:ident: $pf_type:ty = $pf_register:tt,)* }
-            native: $p_native:ident, log: $p_log:tt, since: $p_since:ident, check: $p_check:expr,
+            $(#[$p_meaning:meta])* native: $p_native:ident = $p_number:literal,
+            log: $p_log:tt, since: $p_since:ident, check: $p_check:expr,
             needs: $p_needs:expr, counted: $p_counted:literal, signs: $p_signs:expr;
         )*}
         commands {$(
             $(#[$c_doc:meta])* $c:ident { $($(#[$cf_doc:meta])* $cf:ident: $cf_type:ty = $cf_register:tt,)* }
-            native: $c_native:ident, log: $c_log:tt, since: $c_since:ident, check: $c_check:expr,
+            $(#[$c_meaning:meta])* native: $c_native:ident = $c_number:literal,
+            log: $c_log:tt, since: $c_since:ident, check: $c_check:expr,
             needs: $c_needs:expr, counted: $c_counted:literal;
         )*}
         answers {$(
@@ -75,7 +77,11 @@ macro_rules! parts {
                 $(Operation::$c { .. } => Level::$c_since,)*
             }
 
-            // Rows of `formats!`, `messages!` and `kept!`.
+            // Rows of `commands!`, `formats!`, `messages!` and `kept!`.
+            numbers {
+                $($(#[$p_meaning])* $p_native = $p_number Execute,)*
+                $($(#[$c_meaning])* $c_native = $c_number Execute,)*
+            }
             log {{
                 $($p_log $p { key, fence, $($pf),* } = (key fence $($pf)*);)*
                 $($c_log $c { $($cf),* } = ($($cf)*);)*
@@ -109,6 +115,6 @@ macro_rules! define_pick {
     };
 }
 
-define_pick!($ asks operations answers to_operation signs needs counted check since log native_asks native_answers kept);
+define_pick!($ asks operations answers to_operation signs needs counted check since numbers log native_asks native_answers kept);
 
 pub(crate) use {parts, pick_part as pick};

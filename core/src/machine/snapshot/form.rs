@@ -1,6 +1,8 @@
 //! Reads and writes numbers and strings, little endian. The reader checks everything: an error says
 //! at which byte it expected what. It copies only bytes that exist.
 
+use crate::ids::{Boot, NodeId};
+use crate::machine::command::CommandId;
 use crate::machine::table::Ref;
 use crate::time::ClusterTime;
 use alloc::boxed::Box;
@@ -59,6 +61,12 @@ impl Writer<'_> {
 
     pub(super) fn stamp(&mut self, stamp: ClusterTime) {
         self.u64(stamp.as_nanos());
+    }
+
+    pub(super) fn command_id(&mut self, id: CommandId) {
+        self.u64(id.node.get());
+        self.u64(id.boot.get());
+        self.u64(id.seq);
     }
 
     pub(super) fn count(&mut self, count: usize) {
@@ -201,6 +209,11 @@ impl<'a> Reader<'a> {
 
     pub(super) fn stamp(&mut self) -> Read<ClusterTime> {
         self.u64().map(ClusterTime::from_nanos)
+    }
+
+    pub(super) fn command_id(&mut self) -> Read<CommandId> {
+        let (node, boot) = (NodeId::new(self.u64()?), Boot::new(self.u64()?));
+        self.u64().map(|seq| CommandId { node, boot, seq })
     }
 
     /// Reads a counter, which never reaches 2^63.

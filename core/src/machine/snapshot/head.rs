@@ -40,7 +40,7 @@ pub(super) fn put_all(to: &mut Writer<'_>, machine: &Machine) {
     to.stamp(machine.stamp);
     to.u64(machine.digest);
     to.u64(machine.unreadable);
-    to.u64(machine.log_bytes);
+    to.u64(machine.snapshots.log_bytes());
     to.u64(machine.fence_floor.get());
     put_start(to, machine.started);
     put_grace(to, &machine.grace);
@@ -102,7 +102,7 @@ pub(super) fn take_numbers(from: &mut Reader<'_>, machine: &mut Machine) -> Read
     machine.stamp = from.stamp()?;
     machine.digest = from.u64()?;
     machine.unreadable = from.counter()?;
-    machine.log_bytes = from.counter()?;
+    machine.snapshots.log_bytes = from.counter()?;
     machine.fence_floor = Fence::new(from.counter()?);
     machine.started = take_start(from)?;
     if machine.started.slot > machine.applied {
@@ -173,7 +173,6 @@ pub(super) fn take_zone(from: &mut Reader<'_>, machine: &mut Machine) -> Read<()
     let zone = Zone {
         fence: Fence::new(from.counter()?),
         killed: take_killed(from)?,
-        ..Zone::default()
     };
     machine.zones.insert(id, zone);
     Ok(())

@@ -5,14 +5,14 @@
 
 use super::form::{Read, Reader, Writer, kept};
 use super::users::{put_user, take_user};
-use crate::ids::{Boot, Fence, NodeId, RequestId, RequestSeq, TicketId, Version, ZoneId};
+use crate::ids::{Fence, RequestId, RequestSeq, TicketId, Version, ZoneId};
 use crate::limits::{
     ANSWERED_MAX, CLAIM_KEYS_MAX, HOLDER_BYTES_MAX, KEY_BYTES_MAX, LOCK_DELAY_MS_MAX, PERMITS_MAX,
     PRIORITY_MAX, TAGS_BYTES_MAX, VALUE_BYTES_MAX,
 };
 use crate::machine::callers::{Callers, Presence, SERVERS_MAX};
 use crate::machine::command::{CommandId, Life, Mode};
-use crate::machine::holder_counts::{Conversions, HolderCounts, PackedMode};
+use crate::machine::holder_counts::{HolderCounts, PackedMode};
 use crate::machine::key::Key;
 use crate::machine::list::Link;
 use crate::machine::order::Node;
@@ -80,13 +80,7 @@ impl Record for WaitQueue {
     }
 
     fn take(from: &mut Reader<'_>, _: Ref<Self>) -> Read<Self> {
-        Ok(Self {
-            lock: from.name()?,
-            entries: None,
-            offered: 0,
-            conversions: Conversions::default(),
-            in_work: false,
-        })
+        from.name().map(Self::empty)
     }
 }
 
@@ -467,9 +461,7 @@ fn take_callers(from: &mut Reader<'_>) -> Read<Callers> {
 fn put_command_ids(to: &mut Writer<'_>, command_ids: &[CommandId]) {
     to.count(command_ids.len());
     for command_id in command_ids {
-        to.u64(command_id.node.get());
-        to.u64(command_id.boot.get());
-        to.u64(command_id.seq);
+        to.command_id(*command_id);
     }
 }
 
@@ -477,11 +469,7 @@ fn take_command_ids(from: &mut Reader<'_>, most: usize) -> Read<Vec<CommandId>> 
     let count = from.u32()?;
     let mut command_ids: Vec<CommandId> = Vec::new();
     for _ in 0..count {
-        let command_id = CommandId {
-            node: NodeId::new(from.u64()?),
-            boot: Boot::new(from.u64()?),
-            seq: from.u64()?,
-        };
+        let command_id = from.command_id()?;
         if command_ids.last().is_some_and(|last| *last >= command_id) || command_ids.len() >= most {
             return from.bad(24, "a few requests in their order", command_id.node.get());
         }
@@ -506,15 +494,7 @@ fn take_others(from: &mut Reader<'_>) -> Read<Vec<Part>> {
 }
 
 pub(super) fn put_mode(to: &mut Writer<'_>, mode: Mode) {
-    to.u8(match mode {
-        Mode::Exclusive => 1,
-        Mode::Shared => 2,
-        Mode::Null => 3,
-        Mode::ConcurrentRead => 4,
-        Mode::ConcurrentWrite => 5,
-        Mode::ProtectedWrite => 6,
-        Mode::Permits { .. } => 7,
-    });
+    to.u8(mode.numbers().0 + 1);
     if let Mode::Permits { n, capacity } = mode {
         to.u32(n);
         to.u32(capacity);

@@ -6,20 +6,15 @@
 //! A witness reads only what comes first, up to the numbers of applied commands. Of the rest it only
 //! checks the hash in the snapshot's id.
 
-use super::Section;
 use super::form::{Fault, Read, Reader};
 use super::hash_chunk;
 use super::head;
-use super::stored::Stored;
+use super::sections::{Section, TableSection};
 use crate::hash::Stream64;
 use crate::ids::{Seed, Slot, SnapshotId};
 use crate::machine::audit::Violation;
 use crate::machine::history::Histories;
-use crate::machine::holder_counts::HolderCounts;
-use crate::machine::state::{
-    Grant, Hold, Lock, LockMetadata, QueueEntry, Request, Session, Ticket, User, WaitQueue,
-};
-use crate::machine::table::{GROUP, Ref};
+use crate::machine::table::GROUP;
 use crate::machine::{Form, Limits, Machine};
 use alloc::vec::Vec;
 
@@ -158,7 +153,7 @@ impl Restore {
         if let Some(fault) = self.fault {
             return Err(fault);
         }
-        if self.section != Section::End && !self.has_enough() {
+        if !self.section.is_end() && !self.has_enough() {
             let offset = self.consumed.saturating_add(u64_of(self.carry.len()));
             return Err(RestoreError::Ends { offset });
         }
@@ -185,19 +180,7 @@ impl Restore {
     fn has_enough(&self) -> bool {
         let is_read = match self.section {
             Section::Numbers | Section::Zones | Section::AppliedCommands => false,
-            Section::Work
-            | Section::HolderCounts
-            | Section::Locks
-            | Section::Queues
-            | Section::Sessions
-            | Section::Requests
-            | Section::Users
-            | Section::Grants
-            | Section::Holds
-            | Section::Tickets
-            | Section::Entries
-            | Section::Metadata
-            | Section::End => true,
+            Section::Work | Section::Table(..) | Section::End => true,
         };
         is_read && self.machine.form == Form::Witness
     }
@@ -211,7 +194,7 @@ impl Restore {
                     from.skip();
                     return Ok(());
                 }
-                Ok(()) if self.section != Section::End => {}
+                Ok(()) if !self.section.is_end() => {}
                 Ok(()) if from.left() == 0 => return Ok(()),
                 Ok(()) => {
                     let left = u64_of(from.left());
@@ -247,23 +230,13 @@ impl Restore {
         match self.section {
             Section::Numbers => {
                 head::take_numbers(from, &mut self.machine)?;
-                self.section = self.section.next();
+                self.section = self.section.next(from.version);
                 Ok(())
             }
             Section::Zones => self.listed(from, head::take_zone),
             Section::AppliedCommands => self.listed(from, head::take_command_id),
             Section::Work => self.listed(from, head::take_work),
-            Section::HolderCounts => self.record::<HolderCounts>(from),
-            Section::Locks => self.record::<Lock>(from),
-            Section::Queues => self.record::<WaitQueue>(from),
-            Section::Sessions => self.record::<Session>(from),
-            Section::Requests => self.record::<Request>(from),
-            Section::Users => self.record::<User>(from),
-            Section::Grants => self.record::<Grant>(from),
-            Section::Holds => self.record::<Hold>(from),
-            Section::Tickets => self.record::<Ticket>(from),
-            Section::Entries => self.record::<QueueEntry>(from),
-            Section::Metadata => self.record::<LockMetadata>(from),
+            Section::Table(table, _) => self.record(from, table),
             Section::End => Ok(()),
         }
     }
@@ -281,21 +254,12 @@ impl Restore {
         Ok(())
     }
 
-    fn record<T: Stored>(&mut self, from: &mut Reader<'_>) -> Read<()> {
+    fn record(&mut self, from: &mut Reader<'_>, table: &TableSection) -> Read<()> {
         if self.mask == 0 {
             return self.next_group(from);
         }
         let slot = self.group * GROUP + usize::try_from(self.mask.trailing_zeros()).unwrap_or(0);
-        let raw = u32::try_from(slot + 1).unwrap_or(0);
-        let Some(at) = Ref::from_raw(raw) else {
-            return from.bad(0, "a slot below 2^32 - 1", u64_of(slot));
-        };
-        let record = T::take(from, at)?;
-        if let Err(expected) = record.check(&self.machine) {
-            return from.bad(0, expected, raw.into());
-        }
-        T::table(&mut self.machine).place(at, record);
-        T::enlist(&mut self.machine, at);
+        (table.take)(&mut self.machine, from, slot)?;
         self.mask &= self.mask - 1;
         if self.mask == 0 {
             self.group += 1;
@@ -328,7 +292,7 @@ impl Restore {
             None => self.left = Some(from.u32()?),
             Some(0) => {
                 self.left = None;
-                self.section = self.section.next_in(from.version);
+                self.section = self.section.next(from.version);
             }
             Some(left) => return Ok(Some(left - 1)),
         }

@@ -3,9 +3,8 @@
 use super::answers::{put_answers, take_answers};
 use super::form::{Read, Reader, Writer, kept};
 use super::records::Record;
-use crate::ids::{Boot, Fence, NodeId, RequestSeq, SessionId, ZoneId};
+use crate::ids::{Fence, RequestSeq, SessionId, ZoneId};
 use crate::limits::{HELD_UP_BY_MAX, IDENTIFIER_BYTES_MAX, TAKEN_MAX};
-use crate::machine::command::CommandId;
 use crate::machine::connections::{SessionConnections, Support};
 use crate::machine::state::{Ending, Session};
 use crate::machine::table::Ref;
@@ -95,10 +94,7 @@ fn put_connections(to: &mut Writer<'_>, connections: &SessionConnections) {
     to.u32(connections.grace_ms);
     to.count(connections.servers.len());
     for support in &connections.servers {
-        let CommandId { node, boot, seq } = support.word;
-        to.u64(node.get());
-        to.u64(boot.get());
-        to.u64(seq);
+        to.command_id(support.word);
         to.stamp(support.until);
     }
 }
@@ -112,11 +108,7 @@ fn take_connections(from: &mut Reader<'_>) -> Read<Box<SessionConnections>> {
     }
     let mut servers: Vec<Support> = Vec::new();
     for _ in 0..count {
-        let word = CommandId {
-            node: NodeId::new(from.u64()?),
-            boot: Boot::new(from.u64()?),
-            seq: from.u64()?,
-        };
+        let word = from.command_id()?;
         if servers
             .last()
             .is_some_and(|last| last.word.node >= word.node)

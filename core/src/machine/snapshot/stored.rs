@@ -1,4 +1,4 @@
-//! Puts the records that were read back into their tables.
+//! Checks the records that were read, before they are put into their tables.
 
 use super::records::Record;
 use crate::ids::{Fence, Version, ZoneId};
@@ -8,19 +8,16 @@ use crate::machine::state::{
     Grant, Hold, Lock, LockMetadata, QueueEntry, Request, Requester, Session, Ticket, User,
     WaitQueue,
 };
-use crate::machine::table::{Ref, Table};
-use crate::time::ClusterTime;
+use crate::machine::store::Tabled;
+use crate::machine::table::Ref;
 
 /// A record of a table: what it requires, and how it is added.
-pub(super) trait Stored: Record + Clone {
-    fn table(machine: &mut Machine) -> &mut Table<Self>;
-
+pub(super) trait Stored: Record + Tabled {
     /// Checks that all records it refers to exist. The error says what was expected.
     fn check(&self, machine: &Machine) -> Result<(), &'static str>;
 
-    /// Links the record. What depends on the order or number of all records is done by `rebuild` at
-    /// the end.
-    fn enlist(machine: &mut Machine, at: Ref<Self>);
+    /// Links the record, if the check of later ones depends on that. `rebuild` does the rest.
+    fn enlist(_: &mut Machine, _: Ref<Self>) {}
 }
 
 fn there(is_there: bool, expected: &'static str) -> Result<(), &'static str> {
@@ -47,22 +44,12 @@ fn has_request(machine: &Machine, request: Option<Ref<Request>>) -> Result<(), &
 }
 
 impl Stored for HolderCounts {
-    fn table(machine: &mut Machine) -> &mut Table<Self> {
-        &mut machine.holder_counts
-    }
-
     fn check(&self, _: &Machine) -> Result<(), &'static str> {
         Ok(())
     }
-
-    fn enlist(_: &mut Machine, _: Ref<Self>) {}
 }
 
 impl Stored for LockMetadata {
-    fn table(machine: &mut Machine) -> &mut Table<Self> {
-        machine.cards.table_mut()
-    }
-
     fn check(&self, machine: &Machine) -> Result<(), &'static str> {
         has_zone(machine, self.zone)?;
         let is_blank = self.is_blank();
@@ -76,12 +63,6 @@ impl Stored for LockMetadata {
             "a fence that was given",
         )
     }
-
-    fn enlist(machine: &mut Machine, at: Ref<Self>) {
-        let card = machine.cards.at(at);
-        let (zone, len) = (card.zone, card.len());
-        machine.zones.entry(zone).or_default().written += len;
-    }
 }
 
 /// Whether the lock can be shared in this way. `counted` means that the share is counted in the
@@ -92,8 +73,8 @@ fn is_shared_so(
     packed_mode: PackedMode,
     counted: bool,
 ) -> Result<(), &'static str> {
-    let counts = machine.locks.peek(lock).and_then(|lock| lock.counts);
-    let fits = match counts.map(|at| machine.holder_counts.at(at)) {
+    let lock = machine.locks.peek(lock);
+    let fits = match lock.and_then(|lock| machine.locks.counts(lock)) {
         None => {
             packed_mode.permits().is_none() && (!counted || packed_mode == PackedMode::EXCLUSIVE)
         }
@@ -104,25 +85,15 @@ fn is_shared_so(
 }
 
 impl Stored for Lock {
-    fn table(machine: &mut Machine) -> &mut Table<Self> {
-        machine.locks.table_mut()
-    }
-
     fn check(&self, machine: &Machine) -> Result<(), &'static str> {
         let counts = self.counts;
-        let is_there = counts.is_none_or(|at| machine.holder_counts.peek(at).is_some());
+        let is_there = counts.is_none_or(|at| HolderCounts::table(machine).peek(at).is_some());
         there(is_there, "an existing count of holders")?;
         has_zone(machine, self.zone)
     }
-
-    fn enlist(_: &mut Machine, _: Ref<Self>) {}
 }
 
 impl Stored for WaitQueue {
-    fn table(machine: &mut Machine) -> &mut Table<Self> {
-        &mut machine.queues
-    }
-
     fn check(&self, machine: &Machine) -> Result<(), &'static str> {
         let lock = machine.locks.peek(self.lock);
         there(
@@ -132,16 +103,11 @@ impl Stored for WaitQueue {
     }
 
     fn enlist(machine: &mut Machine, at: Ref<Self>) {
-        let lock = machine.queues.at(at).lock;
-        machine.locks.at_mut(lock).queue = Some(at);
+        machine.queues.attach(at, &mut machine.locks);
     }
 }
 
 impl Stored for Session {
-    fn table(machine: &mut Machine) -> &mut Table<Self> {
-        machine.sessions.table_mut()
-    }
-
     fn check(&self, machine: &Machine) -> Result<(), &'static str> {
         has_zone(machine, self.zone)?;
         let connections = self.connections.as_ref();
@@ -150,62 +116,30 @@ impl Stored for Session {
             "a deadline as its servers hold it up",
         )
     }
-
-    fn enlist(machine: &mut Machine, at: Ref<Self>) {
-        if machine.sessions.at(at).ending.is_none() {
-            machine.enlist_session(at);
-        }
-    }
 }
 
 impl Stored for Request {
-    fn table(machine: &mut Machine) -> &mut Table<Self> {
-        machine.requests.table_mut()
-    }
-
     fn check(&self, machine: &Machine) -> Result<(), &'static str> {
         has_zone(machine, self.zone)
-    }
-
-    fn enlist(machine: &mut Machine, at: Ref<Self>) {
-        if machine.requests.at(at).forget_at < ClusterTime::MAX {
-            machine.count_down(at);
-        }
     }
 }
 
 impl Stored for User {
-    fn table(machine: &mut Machine) -> &mut Table<Self> {
-        machine.users.table_mut()
-    }
-
     fn check(&self, machine: &Machine) -> Result<(), &'static str> {
         has_zone(machine, self.zone)
     }
-
-    fn enlist(_: &mut Machine, _: Ref<Self>) {}
 }
 
 impl Stored for Grant {
-    fn table(machine: &mut Machine) -> &mut Table<Self> {
-        machine.grants.table_mut()
-    }
-
     fn check(&self, machine: &Machine) -> Result<(), &'static str> {
         has_zone(machine, self.zone)?;
         has_session(machine, self.session())?;
         has_user(machine, self.user)?;
         has_request(machine, self.request)
     }
-
-    fn enlist(_: &mut Machine, _: Ref<Self>) {}
 }
 
 impl Stored for Hold {
-    fn table(machine: &mut Machine) -> &mut Table<Self> {
-        &mut machine.holds
-    }
-
     fn check(&self, machine: &Machine) -> Result<(), &'static str> {
         let grant = machine.grants.peek(self.grant);
         there(grant.is_some(), "an existing grant")?;
@@ -213,15 +147,9 @@ impl Stored for Hold {
         there(lock.is_some(), "an existing lock")?;
         is_shared_so(machine, self.lock, self.packed_mode, true)
     }
-
-    fn enlist(_: &mut Machine, _: Ref<Self>) {}
 }
 
 impl Stored for QueueEntry {
-    fn table(machine: &mut Machine) -> &mut Table<Self> {
-        &mut machine.entries
-    }
-
     fn check(&self, machine: &Machine) -> Result<(), &'static str> {
         let ticket = machine.tickets.peek(self.ticket);
         there(ticket.is_some(), "an existing ticket")?;
@@ -230,15 +158,9 @@ impl Stored for QueueEntry {
         let offered = ticket.is_some_and(|ticket| ticket.offered);
         is_shared_so(machine, lock, self.packed_mode, offered)
     }
-
-    fn enlist(_: &mut Machine, _: Ref<Self>) {}
 }
 
 impl Stored for Ticket {
-    fn table(machine: &mut Machine) -> &mut Table<Self> {
-        machine.tickets.table_mut()
-    }
-
     fn check(&self, machine: &Machine) -> Result<(), &'static str> {
         has_zone(machine, self.zone)?;
         has_session(machine, self.session())?;
@@ -254,6 +176,4 @@ impl Stored for Ticket {
             },
         )
     }
-
-    fn enlist(_: &mut Machine, _: Ref<Self>) {}
 }

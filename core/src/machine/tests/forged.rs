@@ -3,7 +3,8 @@
 //! itself find every contradiction in the bytes.
 
 use super::snapshots::Written;
-use super::state::{Ending, Expiry, GrantState};
+use super::state::{Ending, Expiry, Grant, GrantState, Hold, QueueEntry, Request, Session, Ticket};
+use super::store::Tabled;
 use super::table::Table;
 use super::workload::{Workload, entries, limits};
 use super::*;
@@ -33,9 +34,9 @@ fn lie(machine: &mut Machine, change: Change) -> Option<()> {
         2 => lie_of_holds(machine, change),
         3 => lie_of_sessions(machine, change),
         4 => {
-            let (at, from) = two(machine.requests.table(), change)?;
-            let other = machine.requests.at(from).clone();
-            let request = machine.requests.at_mut(at);
+            let (at, from) = two(Request::table(machine), change)?;
+            let other = Request::table(machine).at(from).clone();
+            let request = Request::table_mut(machine).at_mut(at);
             match draw % 4 {
                 0 => (request.id, request.zone) = (other.id, other.zone),
                 1 => request.zone = other.zone,
@@ -49,9 +50,9 @@ fn lie(machine: &mut Machine, change: Change) -> Option<()> {
 }
 
 fn lie_of_locks(machine: &mut Machine, change: Change) -> Option<()> {
-    let (at, from) = two(machine.locks.table(), change)?;
-    let other = machine.locks.at(from).clone();
-    let lock = machine.locks.at_mut(at);
+    let (at, from) = two(Lock::table(machine), change)?;
+    let other = Lock::table(machine).at(from).clone();
+    let lock = Lock::table_mut(machine).at_mut(at);
     match change.2 % 4 {
         0 => (lock.key, lock.zone) = (other.key, other.zone),
         1 => lock.zone = other.zone,
@@ -62,9 +63,9 @@ fn lie_of_locks(machine: &mut Machine, change: Change) -> Option<()> {
 }
 
 fn lie_of_grants(machine: &mut Machine, change: Change) -> Option<()> {
-    let (at, from) = two(machine.grants.table(), change)?;
-    let other = machine.grants.at(from).clone();
-    let grant = machine.grants.at_mut(at);
+    let (at, from) = two(Grant::table(machine), change)?;
+    let other = Grant::table(machine).at(from).clone();
+    let grant = Grant::table_mut(machine).at_mut(at);
     match change.2 % 7 {
         6 => grant.entered = 1 - grant.entered.min(1),
         0 => (grant.fence, grant.zone) = (other.fence, other.zone),
@@ -83,9 +84,9 @@ fn lie_of_grants(machine: &mut Machine, change: Change) -> Option<()> {
 }
 
 fn lie_of_holds(machine: &mut Machine, change: Change) -> Option<()> {
-    let (at, from) = two(&machine.holds, change)?;
-    let other = machine.holds.at(from).clone();
-    let hold = machine.holds.at_mut(at);
+    let (at, from) = two(Hold::table(machine), change)?;
+    let other = Hold::table(machine).at(from).clone();
+    let hold = Hold::table_mut(machine).at_mut(at);
     match change.2 % 4 {
         0 => hold.lock = other.lock,
         1 => hold.grant = other.grant,
@@ -96,9 +97,9 @@ fn lie_of_holds(machine: &mut Machine, change: Change) -> Option<()> {
 }
 
 fn lie_of_sessions(machine: &mut Machine, change: Change) -> Option<()> {
-    let (at, from) = two(machine.sessions.table(), change)?;
-    let other = machine.sessions.at(from).clone();
-    let session = machine.sessions.at_mut(at);
+    let (at, from) = two(Session::table(machine), change)?;
+    let other = Session::table(machine).at(from).clone();
+    let session = Session::table_mut(machine).at_mut(at);
     match change.2 % 7 {
         5 => session.connections = other.connections,
         6 => session.deadline = other.deadline,
@@ -117,29 +118,29 @@ fn lie_of_sessions(machine: &mut Machine, change: Change) -> Option<()> {
 }
 
 fn lie_of_tickets(machine: &mut Machine, change: Change) -> Option<()> {
-    let (at, from) = two(&machine.entries, change)?;
-    let other = machine.entries.at(from).clone();
-    let place = machine.entries.at_mut(at);
+    let (at, from) = two(QueueEntry::table(machine), change)?;
+    let other = QueueEntry::table(machine).at(from).clone();
+    let place = QueueEntry::table_mut(machine).at_mut(at);
     let ticket = place.ticket;
     match change.2 % 8 {
         7 => {
-            let other = machine.tickets.at(other.ticket).action.clone();
-            machine.tickets.at_mut(ticket).action = other;
+            let other = Ticket::table(machine).at(other.ticket).action.clone();
+            Ticket::table_mut(machine).at_mut(ticket).action = other;
         }
         0 => {
-            let other = machine.tickets.at(other.ticket).since;
-            machine.tickets.at_mut(ticket).since = other;
+            let other = Ticket::table(machine).at(other.ticket).since;
+            Ticket::table_mut(machine).at_mut(ticket).since = other;
         }
         1 => place.queue = other.queue,
         2 => place.ticket = other.ticket,
         3 => place.packed_mode = other.packed_mode,
         4 => {
-            let other = machine.tickets.at(other.ticket).clone();
-            let ticket = machine.tickets.at_mut(ticket);
+            let other = Ticket::table(machine).at(other.ticket).clone();
+            let ticket = Ticket::table_mut(machine).at_mut(ticket);
             (ticket.id, ticket.requester) = (other.id, other.requester);
         }
         5 => {
-            let ticket = machine.tickets.at_mut(ticket);
+            let ticket = Ticket::table_mut(machine).at_mut(ticket);
             ticket.offered = !ticket.offered;
         }
         _ => drop(machine.work.pop_front()),

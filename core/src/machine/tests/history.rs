@@ -45,6 +45,7 @@ impl Follower {
             let claim = Claim::Grant(grant.fence);
             of.extend(
                 machine
+                    .grants
                     .holds_of(grant)
                     .map(|(_, hold)| (key(hold.lock), claim)),
             );

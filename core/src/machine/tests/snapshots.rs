@@ -351,13 +351,13 @@ fn a_snapshot_is_due_after_so_many_bytes() {
         snapshot_entry_bytes_min: 20,
         ..Limits::default()
     });
-    let mut bytes = world.machine.log_bytes;
+    let mut bytes = world.machine.snapshots.log_bytes();
     assert!(bytes > 0, "the first entry is counted");
     let mut due = 0;
     for step in 0..300 {
         world.batch(&[(Client::None, acquire("a", Shared, LEASE, 0))][..step % 2]);
         let before = bytes;
-        bytes = world.machine.log_bytes;
+        bytes = world.machine.snapshots.log_bytes();
         if let Some(slot) = world.machine.snapshot_due() {
             assert_eq!(slot, world.machine.applied());
             assert!(before > 900 && bytes == 0, "{before} then {bytes}");

@@ -8,7 +8,7 @@ use super::*;
 fn locks_of<const N: usize>(machine: &Machine, users: [&str; N]) -> [Option<usize>; N] {
     let zone = ZoneId::new(0);
     users.map(|name| {
-        let user = machine.user_of(zone, name.as_bytes())?;
+        let user = machine.users.named(zone, name.as_bytes())?;
         Some(machine.users.at(user).locks)
     })
 }

@@ -132,7 +132,7 @@ fn agree(full: &Machine, witness: &Machine) -> Result<(), TestCaseError> {
     prop_assert_eq!(full.shared(), witness.shared());
     prop_assert_eq!(full.applied(), witness.applied());
     prop_assert_eq!(full.stamp(), witness.stamp());
-    prop_assert_eq!(full.log_bytes, witness.log_bytes);
+    prop_assert_eq!(full.snapshots.log_bytes(), witness.snapshots.log_bytes());
     prop_assert_eq!(full.grace, witness.grace);
     prop_assert_eq!(full.started(), witness.started());
     prop_assert_eq!(full.fence_floor, witness.fence_floor);

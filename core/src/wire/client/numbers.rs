@@ -1,10 +1,10 @@
-//! The number of every command. `docs/WIRE.md` has a row for each, and a test compares.
+//! The number of every command, with those that `machine/schema.rs` defines. `docs/WIRE.md` has a
+//! row for each, and a test compares.
 
-use crate::limits::HOLDER_BYTES_MAX;
-use crate::limits::KEY_BYTES_MAX;
-use crate::limits::NAME_BYTES_MAX;
-use crate::limits::TAGS_BYTES_MAX;
-use crate::limits::VALUE_BYTES_MAX;
+use crate::limits::{
+    HOLDER_BYTES_MAX, KEY_BYTES_MAX, NAME_BYTES_MAX, TAGS_BYTES_MAX, VALUE_BYTES_MAX,
+};
+use crate::machine::schema::schema;
 
 /// The role of a command.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -38,7 +38,7 @@ macro_rules! commands {
     };
 }
 
-commands! {
+schema! { numbers [commands!] {
     /// How the lock is shared: 0 exclusive, 1 shared, 2 null, 3 concurrent read, 4 concurrent write, 5 protected
     /// write.
     LOCK_MODE = 0x0000 Register,
@@ -212,12 +212,6 @@ commands! {
     GRANT_ROW = 0x700b Row,
     /// Ends the row of a claim that a session waits with.
     TICKET_ROW = 0x700c Row,
-    /// Releases a lock.
-    UNLOCK = 0x7010 Execute,
-    /// Renews a lease.
-    RENEW = 0x7011 Execute,
-    /// Ends the wait of a claim.
-    CANCEL = 0x7012 Execute,
     /// Reads the state of a lock.
     QUERY = 0x7013 Execute,
     /// Reads events of locks, or waits for the next one.
@@ -230,14 +224,8 @@ commands! {
     PONG = 0x7017 Answer,
     /// Clears all registers of the stream.
     RESET = 0x7018 Execute,
-    /// Opens a session.
-    OPEN_SESSION = 0x7019 Execute,
     /// Proves a session on this connection.
     RESUME_SESSION = 0x701a Execute,
-    /// Closes a session and releases its locks.
-    CLOSE_SESSION = 0x701b Execute,
-    /// Renews a session with all of its locks.
-    KEEP_ALIVE = 0x701c Execute,
     /// Adds the lock that the registers name to a list of several: in claims, and in answers.
     ADD_KEY = 0x701d Row,
     /// Lists locks.
@@ -248,12 +236,8 @@ commands! {
     SERVERS_CHANGED = 0x7022 Reserved,
     /// Changes the mode or the permits of a grant.
     CONVERT = 0x7030 Execute,
-    /// Releases a grant to the claim of a ticket.
-    TRANSFER = 0x7031 Execute,
     /// Asks a holder for its lock, and ends the grant after a time.
     REVOKE = 0x7032 Execute,
-    /// Changes how many permits a lock has.
-    RESIZE = 0x7033 Execute,
     /// Checks whether a grant holds.
     VERIFY = 0x7034 Execute,
     /// Ends the grant of another client at once.
@@ -266,8 +250,6 @@ commands! {
     WRITE = 0x7038 Execute,
     /// Tells what another command would do.
     EXPLAIN = 0x7039 Execute,
-    /// Asks a lock's gate to let a fence pass. From then on it stops all lower ones.
-    PASS = 0x703a Execute,
     /// Lists what a session holds and waits for.
     BELONGINGS = 0x703b Execute,
 
@@ -337,7 +319,7 @@ commands! {
     REJECTED = 0xc001 Answer,
     /// The client could not prove its name.
     INVALID_AUTH = 0xc002 Reserved,
-}
+}}
 
 /// The longest string that a command may have, in bytes. It is also defined for unknown commands.
 pub const fn cap(number: u16) -> usize {

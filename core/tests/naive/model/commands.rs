@@ -1,9 +1,12 @@
-//! The effect of each command.
+//! Each command: its effect, its limits, how a request differs from its retry, and the name of its
+//! answer.
 
 use super::claims::{Usage, one_of, session_of};
 use super::once::invalid;
 use super::seen::Seen;
 use super::{Grant, MS, Nanos, Session, Ticket, Zone};
+use crate::words::refusal_word;
+use bytes::Bytes;
 use tenure_core::config::Access;
 use tenure_core::ids::{Fence, RequestSeq, SessionId, TicketId};
 use tenure_core::limits::{
@@ -12,7 +15,7 @@ use tenure_core::limits::{
     TTL_MS_MAX, TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
 };
 use tenure_core::machine::Limits;
-use tenure_core::machine::answer::{Answer, Event, Loss, Refusal, Table};
+use tenure_core::machine::answer::{self, Answer, Event, Loss, Refusal, Table};
 use tenure_core::machine::command::{
     Acquire, Cause, Client, Command, CommandId, Convert, Kill, Life, Mode, Operation, Validity,
     Write,
@@ -407,7 +410,7 @@ fn are_modes(parts: &Parts) -> bool {
 /// Whether a write changes something and is within the limits.
 fn is_writing(write: &Write) -> bool {
     let says = write.value.is_some() || write.labels.is_some() || write.taints.is_some();
-    let value = write.value.as_ref().map_or(0, bytes::Bytes::len);
+    let value = write.value.as_ref().map_or(0, Bytes::len);
     says && value <= VALUE_BYTES_MAX
 }
 
@@ -422,4 +425,85 @@ fn is_ttl(ttl_ms: u64) -> bool {
 
 fn is_capacity(capacity: u32) -> bool {
     (1..=PERMITS_MAX).contains(&capacity)
+}
+
+/// Changes a request so that it is no retry of itself. `None` for commands that are never answered
+/// from memory.
+pub(crate) fn make_other(operation: &mut Operation, keys: &[Key]) -> Option<()> {
+    match operation {
+        Operation::Acquire(claim) => {
+            claim.parts = Parts::one(keys[0].clone(), Mode::Null);
+            claim.life = Life::Static;
+            claim.reentrant = false;
+            claim.any = None;
+        }
+        Operation::Release { key, .. } | Operation::Pass { key, .. } => key.clone_from(&keys[1]),
+        Operation::Cancel { ticket } | Operation::Transfer { to: ticket, .. } => {
+            *ticket = TicketId::new(ticket.get() + 1);
+        }
+        Operation::OpenSession { ttl_ms, .. } => *ttl_ms += 1,
+        Operation::CloseSession { session } => *session = SessionId::new(session.get() + 1),
+        Operation::Kill(kill) => kill.cause.reason.push('!'),
+        Operation::Force(force) => force.cause.reason.push('!'),
+        Operation::Convert(convert) => {
+            convert.parts = Parts::one(keys[0].clone(), Mode::ConcurrentWrite);
+        }
+        Operation::Resize { capacity, .. } => *capacity += 1,
+        Operation::Write(write) => write.value = Some(Bytes::from_static(b"other")),
+        Operation::Renew { .. }
+        | Operation::Detach { .. }
+        | Operation::Confirm { .. }
+        | Operation::CallerLeft { .. }
+        | Operation::Unheard { .. }
+        | Operation::KeepAlive { .. }
+        | Operation::Configure(_) => return None,
+    }
+    Some(())
+}
+
+/// The name of an answer, as `words` lists it.
+pub(crate) fn answer_word(answer: &Answer) -> &'static str {
+    match answer {
+        Answer::Granted(grant) if grant.replayed => "replayed",
+        Answer::Granted(grant) if expires(grant) => "granted: static, and expires",
+        Answer::Granted(grant) if grant.entered > 1 => "granted: entered again",
+        Answer::Granted(_) => "granted",
+        Answer::Queued { .. } => "queued",
+        Answer::Offered { .. } => "offered",
+        Answer::Released { already: true, .. } => "released: already",
+        Answer::Released { entered: 0, .. } => "released",
+        Answer::Released { .. } => "released: once",
+        Answer::Transferred { .. } => "handed on",
+        Answer::Renewed {
+            revoked_ms: Some(_),
+            ..
+        } => "renewed: revoked",
+        Answer::Renewed { .. } => "renewed",
+        Answer::Cancelled { .. } => "cancelled",
+        Answer::SessionOpened { .. } => "opened",
+        Answer::KeptAlive { taken, .. } if taken.iter().any(|one| one.remaining_ms > 0) => {
+            "kept alive: revoked"
+        }
+        Answer::KeptAlive { taken, .. } if !taken.is_empty() => "kept alive: taken",
+        Answer::KeptAlive { .. } => "kept alive",
+        Answer::SessionClosed { .. } => "closed",
+        Answer::Resized { .. } => "resized",
+        Answer::Written { version } if version.get() == 0 => "written: nothing is left",
+        Answer::Written { .. } => "written",
+        Answer::Passed { gate } if gate.get() == 0 => "gate taken away",
+        Answer::Passed { .. } => "passed",
+        Answer::Converted { .. } => "converted",
+        Answer::Forced { hard: false, .. } => "revoked",
+        Answer::Forced { .. } => "forced",
+        Answer::Killed { .. } => "killed",
+        Answer::Configured { .. } => "configured",
+        Answer::Refused(Refusal::Held { by }) if by.iter().any(|one| one.delay_ms.is_some()) => {
+            "refused: held in a lock delay"
+        }
+        Answer::Refused(refusal) => refusal_word(refusal),
+    }
+}
+
+fn expires(grant: &answer::Grant) -> bool {
+    grant.life == Life::Static && grant.remaining_ms.is_some()
 }

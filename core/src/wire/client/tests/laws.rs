@@ -459,7 +459,8 @@ fn the_document_has_a_row_for_every_command_and_every_code() {
             "docs/WIRE.md lacks {start} …{end}"
         );
     };
-    let source = include_str!("../numbers.rs");
+    let schema = include_str!("../../../machine/schema.rs").replace("native: ", "");
+    let source = &(schema + include_str!("../numbers.rs"));
     for (number, name, _) in numbers::ALL {
         let start = format!("| `{number:#06x}` | `{name}` |");
         check(&start, &comment(source, &format!("{name} = ")));

@@ -1,0 +1,69 @@
+//! The tables of the state, in parts with private fields. The rules of locks read any record, and
+//! change records only through a part. The part keeps its indexes, timers, rings and counts right.
+//!
+//! | part | records | derived from them |
+//! |---|---|---|
+//! | [`Locks`] | locks that are held or waited for, and how they are shared | |
+//! | [`Grants`] | grants, and their holds of locks | the holders of a lock, the grants of a session, re-entrant holds |
+//! | [`Queues`] | wait queues, and their entries | the order of a queue |
+//! | [`Tickets`] | waiting claims | the tickets of a session, the conversion of a grant |
+//! | [`Sessions`] | sessions | their identifiers |
+//! | [`Requests`] | the outcomes of requests with keys | |
+//! | [`Metadata`] | the data on locks | |
+//! | [`Users`] | users that hold locks or wait for them | the number of their locks |
+//!
+//! Each part dereferences to its main table, for reading only.
+
+use super::Machine;
+use super::table::Table;
+
+/// Lets a part be read as its main table, and names the tables that snapshots contain.
+macro_rules! tables {
+    ($part:ident in $field:ident: $main:ty { $($record:ident in $table:ident),+ }) => {
+        impl core::ops::Deref for $part {
+            type Target = $main;
+
+            fn deref(&self) -> &$main {
+                &self.table
+            }
+        }
+
+        $(impl super::Tabled for $record {
+            fn table(machine: &super::Machine) -> &super::Table<Self> {
+                core::borrow::Borrow::borrow(&machine.$field.$table)
+            }
+
+            fn table_mut(machine: &mut super::Machine) -> &mut super::Table<Self> {
+                core::borrow::BorrowMut::borrow_mut(&mut machine.$field.$table)
+            }
+        })+
+    };
+}
+
+mod grants;
+mod locks;
+mod metadata;
+mod per_zone;
+mod queues;
+mod requests;
+mod sessions;
+mod tickets;
+mod users;
+
+pub(super) use grants::Grants;
+pub(super) use locks::Locks;
+pub(super) use metadata::Metadata;
+pub(super) use queues::Queues;
+pub(super) use requests::Requests;
+pub(super) use sessions::Sessions;
+pub(super) use tickets::Tickets;
+pub(super) use users::Users;
+
+/// A kind of record, with its bare table for snapshots.
+pub(super) trait Tabled: Clone {
+    fn table(machine: &Machine) -> &Table<Self>;
+
+    /// The table, to sweep it or to fill it from a snapshot. Nothing that is derived follows a
+    /// change until the part is rebuilt.
+    fn table_mut(machine: &mut Machine) -> &mut Table<Self>;
+}

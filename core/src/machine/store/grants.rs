@@ -1,0 +1,293 @@
+//! Grants, and their holds of locks.
+
+use super::per_zone::PerZone;
+use super::{Locks, Queues, Sessions};
+use crate::hash::hash64;
+use crate::ids::{Fence, ZoneId};
+use crate::machine::audit::{Checked, must};
+use crate::machine::holder_counts::PackedMode;
+use crate::machine::index::{Hasher, Index};
+use crate::machine::list::{self, Link};
+use crate::machine::named::NamedTable;
+use crate::machine::state::{Expiry, Grant, Hold, Lock, Session};
+use crate::machine::table::{Ref, Table};
+use crate::time::ClusterTime;
+use alloc::vec::Vec;
+use core::iter::successors;
+
+/// The grants of all zones, including expired and lost ones that were not removed yet.
+#[derive(Debug, Default)]
+pub(in crate::machine) struct Grants {
+    table: NamedTable<Grant>,
+    holds: Table<Hold>,
+    /// The holds of re-entrant grants, by session and lock.
+    reentrant: Index<Hold>,
+    /// The number of holds.
+    held: PerZone,
+}
+
+tables!(Grants in grants: NamedTable<Grant> { Grant in table, Hold in holds });
+
+fn entry_hash(session: Ref<Session>, lock: Ref<Lock>) -> u64 {
+    let name = u64::from(session.raw()) << 32 | u64::from(lock.raw());
+    hash64(&name.to_le_bytes())
+}
+
+/// The hash under which a hold is in the index of re-entrant holds. `None` if it is not.
+fn entry_of(grants: &NamedTable<Grant>, hold: &Hold) -> Option<u64> {
+    let grant = grants.at(hold.grant);
+    let session = grant.session().filter(|_| grant.entered > 0);
+    session.map(|session| entry_hash(session, hold.lock))
+}
+
+/// The ring of the holds of one lock.
+fn of_lock(hold: &mut Hold) -> &mut Link<Hold> {
+    &mut hold.beside
+}
+
+/// The ring of the grants of one session.
+fn of_session(grant: &mut Grant) -> &mut Link<Grant> {
+    let Some(Expiry::Session { beside, .. }) = grant.expiry_mut() else {
+        panic!("only a session's grants are in its ring")
+    };
+    beside
+}
+
+impl Grants {
+    pub(crate) fn new(hasher: Hasher) -> Self {
+        Self {
+            table: NamedTable::new(hasher),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn reserve(&mut self, grants: usize) {
+        self.table.reserve(grants);
+    }
+
+    /// The number of locks that the grants of a zone hold.
+    pub(crate) fn held_in(&self, zone: ZoneId) -> usize {
+        self.held.of(zone)
+    }
+
+    pub(crate) fn hold(&self, at: Ref<Hold>) -> &Hold {
+        self.holds.at(at)
+    }
+
+    /// The locks of a grant, in the order of their keys.
+    pub(crate) fn holds_of(&self, grant: &Grant) -> impl Iterator<Item = (Ref<Hold>, &Hold)> {
+        let and_record = |at| (at, self.holds.at(at));
+        let first = grant.holds.map(and_record);
+        successors(first, move |(_, hold)| hold.next.map(and_record))
+    }
+
+    /// The number of locks of a grant.
+    pub(crate) fn keys_held(&self, at: Ref<Grant>) -> usize {
+        self.holds_of(self.table.at(at)).count()
+    }
+
+    /// The mode or permits with which a grant holds a lock.
+    pub(crate) fn packed_mode_of(&self, grant: Ref<Grant>, lock: Ref<Lock>) -> Option<PackedMode> {
+        let mut holds = self.holds_of(self.table.at(grant));
+        let hold = holds.find(|(_, hold)| hold.lock == lock);
+        hold.map(|(_, hold)| hold.packed_mode)
+    }
+
+    /// The holders of a lock, in the order of their fences. Some may be expired.
+    pub(crate) fn holders(&self, lock: &Lock) -> impl Iterator<Item = (&Grant, &Hold)> {
+        let ring = list::members(lock.holders, |at| Some(self.holds.at(at).beside.next));
+        let holds = ring.map(|at| self.holds.at(at));
+        holds.map(|hold| (self.table.at(hold.grant), hold))
+    }
+
+    /// The grants of a session, in the order of their fences.
+    pub(crate) fn of(&self, session: &Session) -> impl Iterator<Item = Ref<Grant>> {
+        list::members(session.grants, |at| match self.table.at(at).expiry()? {
+            Expiry::Session { beside, .. } => Some(beside.next),
+            Expiry::Lease { .. } | Expiry::Static { .. } => None,
+        })
+    }
+
+    /// The session's hold of a lock by a re-entrant grant for which `is_meant` is true.
+    pub(crate) fn entered(
+        &self,
+        session: Ref<Session>,
+        lock: Ref<Lock>,
+        is_meant: impl Fn(&Grant) -> bool,
+    ) -> Option<Ref<Hold>> {
+        self.reentrant.find(entry_hash(session, lock), |at| {
+            let hold = self.holds.at(at);
+            let grant = self.table.at(hold.grant);
+            hold.lock == lock && grant.session() == Some(session) && is_meant(grant)
+        })
+    }
+
+    /// Adds a grant without locks.
+    pub(crate) fn insert(&mut self, grant: Grant, sessions: &mut Sessions) -> Ref<Grant> {
+        let at = self.table.insert(grant);
+        self.set_timer(at);
+        self.join_session(at, sessions);
+        at
+    }
+
+    /// Changes a grant, and moves its timer to its deadline. If the grant gets a session or loses
+    /// it, [`Self::join_session`] must follow, or [`Self::disown`] must precede.
+    pub(crate) fn change<T>(&mut self, at: Ref<Grant>, change: impl FnOnce(&mut Grant) -> T) -> T {
+        let result = change(self.table.at_mut(at));
+        self.set_timer(at);
+        result
+    }
+
+    fn set_timer(&mut self, at: Ref<Grant>) {
+        if self.table.at(at).deadline() < ClusterTime::MAX {
+            self.table.set_timer(at);
+        } else {
+            self.table.stop_timer(at);
+        }
+    }
+
+    /// Adds a grant to the ring of its session, if it has one. The search for its position begins at
+    /// the end, where a new grant belongs.
+    pub(crate) fn join_session(&mut self, at: Ref<Grant>, sessions: &mut Sessions) {
+        let grant = self.table.at(at);
+        let (Some(session), fence) = (grant.session(), grant.fence) else {
+            return;
+        };
+        let ring = &mut sessions.at_mut(session).grants;
+        let Some(first) = *ring else {
+            *ring = Some(at);
+            return;
+        };
+        let mut next = first;
+        loop {
+            let before = of_session(self.table.at_mut(next)).prev;
+            if self.table.at(before).fence <= fence {
+                break;
+            }
+            next = before;
+            if next == first {
+                *ring = Some(at);
+                break;
+            }
+        }
+        list::push_back(self.table.table_mut(), Some(next), at, of_session);
+    }
+
+    /// Takes a grant from its session, if it has one: the session neither lists nor enters it.
+    pub(crate) fn disown(&mut self, at: Ref<Grant>, sessions: &mut Sessions) {
+        let grant = self.table.at(at);
+        let Some(session) = grant.session() else {
+            return;
+        };
+        let mut next = grant.holds.filter(|_| grant.entered > 0);
+        while let Some(at) = next {
+            let hold = self.holds.at(at);
+            self.reentrant.remove(entry_hash(session, hold.lock), at);
+            next = hold.next;
+        }
+        let ring = &mut sessions.at_mut(session).grants;
+        *ring = list::unlink(self.table.table_mut(), *ring, at, of_session);
+    }
+
+    /// Gives a lock to the newest grant. Its locks are added from the last key to the first.
+    pub(crate) fn add_hold(
+        &mut self,
+        grant: Ref<Grant>,
+        (lock, packed_mode): (Ref<Lock>, PackedMode),
+        locks: &mut Locks,
+        queues: &Queues,
+    ) {
+        let at = self.holds.vacant();
+        self.holds.insert(Hold {
+            grant,
+            lock,
+            beside: Link::alone(at),
+            next: self.table.at_mut(grant).holds.replace(at),
+            packed_mode,
+        });
+        self.join_holders(at, locks, queues);
+    }
+
+    /// Adds a hold to the end of the holders of its lock.
+    fn join_holders(&mut self, at: Ref<Hold>, locks: &mut Locks, queues: &Queues) {
+        let hold = self.holds.at(at);
+        locks.take(hold.lock, hold.packed_mode, queues);
+        if let Some(hash) = entry_of(&self.table, hold) {
+            let rehash = |at| entry_of(&self.table, self.holds.at(at)).unwrap_or(0);
+            self.reentrant.insert(hash, at, rehash);
+        }
+        let lock = locks.at_mut(hold.lock);
+        lock.holders = Some(list::push_back(&mut self.holds, lock.holders, at, of_lock));
+        self.held.add(lock.zone, 1);
+    }
+
+    /// Changes the mode in which a lock is held.
+    pub(crate) fn set_mode(&mut self, at: Ref<Hold>, new: PackedMode, locks: &mut Locks) {
+        let hold = self.holds.at_mut(at);
+        locks.reshare(hold.lock, hold.packed_mode, new);
+        hold.packed_mode = new;
+    }
+
+    /// Removes a grant after [`Self::disown`], and passes each of its locks to `freed`.
+    pub(crate) fn remove(
+        &mut self,
+        at: Ref<Grant>,
+        locks: &mut Locks,
+        mut freed: impl FnMut(Ref<Lock>),
+    ) {
+        let mut next = self.table.remove(at).holds;
+        while let Some(at) = next {
+            let hold = self.holds.at(at);
+            locks.give(hold.lock, hold.packed_mode);
+            freed(hold.lock);
+            let lock = locks.at_mut(hold.lock);
+            lock.holders = list::unlink(&mut self.holds, lock.holders, at, of_lock);
+            self.held.subtract(lock.zone, 1);
+            next = self.holds.remove(at).next;
+        }
+    }
+
+    /// Builds all that is derived, after a snapshot was read. Rings are ordered by fence, and the
+    /// holds of a grant by key.
+    pub(crate) fn rebuild(
+        &mut self,
+        locks: &mut Locks,
+        queues: &Queues,
+        sessions: &mut Sessions,
+    ) -> Checked {
+        must(self.table.rebuild_index(), "a grant is found by its fence")?;
+        let grants = self.table.iter().map(|(at, grant)| (grant.fence, at));
+        let mut grants: Vec<(Fence, Ref<Grant>)> = grants.collect();
+        grants.sort_unstable_by_key(|(fence, at)| (*fence, at.raw()));
+        for (_, at) in grants {
+            self.set_timer(at);
+            self.join_session(at, sessions);
+        }
+        let holds = self.holds.iter();
+        let holds = holds.map(|(at, hold)| (self.table.at(hold.grant).fence, hold.lock, at));
+        let holds = locks.in_order(holds.collect());
+        for at in holds.iter().rev() {
+            let hold = self.holds.at_mut(*at);
+            hold.next = self.table.at_mut(hold.grant).holds.replace(*at);
+        }
+        for at in holds {
+            self.join_holders(at, locks, queues);
+        }
+        Ok(())
+    }
+
+    /// Checks indexes, timers and counts.
+    pub(crate) fn audit(&self) -> Checked {
+        let holds = || self.holds.iter().map(|(_, hold)| hold);
+        let zones = holds().map(|hold| (self.table.at(hold.grant).zone, 1));
+        must(self.held.counts(zones), "zones count what is held")?;
+        let entered = holds().filter(|hold| self.table.at(hold.grant).entered > 0);
+        let is_indexed = entered.count() == self.reentrant.len();
+        must(is_indexed, "a session finds what it may enter again")?;
+        let ends = |grant: &Grant| grant.deadline() < ClusterTime::MAX;
+        must(
+            self.table.is_sound(ends),
+            "a grant is found, and ends in time",
+        )
+    }
+}

@@ -1,0 +1,71 @@
+//! The data on locks, and its size in each zone.
+
+use super::per_zone::PerZone;
+use crate::ids::ZoneId;
+use crate::machine::audit::{Checked, must};
+use crate::machine::index::Hasher;
+use crate::machine::named::NamedTable;
+use crate::machine::state::LockMetadata;
+
+/// The locks that have data or a gate, whether they are held or not.
+#[derive(Debug, Default)]
+pub(in crate::machine) struct Metadata {
+    table: NamedTable<LockMetadata>,
+    bytes: PerZone,
+}
+
+tables!(Metadata in metadata: NamedTable<LockMetadata> { LockMetadata in table });
+
+impl Metadata {
+    pub(crate) fn new(hasher: Hasher) -> Self {
+        let (table, bytes) = (NamedTable::new(hasher), PerZone::default());
+        Self { table, bytes }
+    }
+
+    /// The data on a lock, if there is any.
+    pub(crate) fn on(&self, zone: ZoneId, key: &[u8]) -> Option<&LockMetadata> {
+        self.table.named(zone, key).map(|at| self.table.at(at))
+    }
+
+    /// Whether the zone stays within `bytes_max` if `new` replaces the data on its lock. Data that
+    /// does not grow always fits.
+    pub(crate) fn has_room_for(&self, new: &LockMetadata, bytes_max: usize) -> bool {
+        let old = self.on(new.zone, &new.key).map_or(0, LockMetadata::size);
+        new.size() <= old || self.bytes.of(new.zone) - old + new.size() <= bytes_max
+    }
+
+    /// Replaces the data on a lock. Empty data has no record.
+    pub(crate) fn put(&mut self, new: LockMetadata) {
+        let old = self.table.named(new.zone, &new.key);
+        self.bytes.add(new.zone, new.size());
+        self.bytes
+            .subtract(new.zone, old.map_or(0, |at| self.table.at(at).size()));
+        match (old, new.size()) {
+            (None, 0) => {}
+            (None, _) => _ = self.table.insert(new),
+            (Some(at), 0) => _ = self.table.remove(at),
+            (Some(at), _) => *self.table.at_mut(at) = new,
+        }
+    }
+
+    /// Builds index and counts, after a snapshot was read.
+    pub(crate) fn rebuild(&mut self) -> Checked {
+        for (_, data) in self.table.iter() {
+            self.bytes.add(data.zone, data.size());
+        }
+        must(
+            self.table.rebuild_index(),
+            "the data on a lock is found by its key",
+        )
+    }
+
+    /// Checks index and counts.
+    pub(crate) fn audit(&self) -> Checked {
+        let sizes = self.table.iter().map(|(_, data)| (data.zone, data.size()));
+        must(self.bytes.counts(sizes), "zones count what is written")?;
+        must(
+            self.table.is_sound(|_| false),
+            "the data on a lock is found by its key",
+        )
+    }
+}

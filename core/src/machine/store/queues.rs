@@ -1,0 +1,227 @@
+//! Wait queues, and the entries of waiting claims in them.
+
+use super::per_zone::PerZone;
+use super::{Grants, Locks, Tickets};
+use crate::ids::ZoneId;
+use crate::machine::audit::{Checked, Violation, must};
+use crate::machine::hold::Wanted;
+use crate::machine::holder_counts::Conversions;
+use crate::machine::order::{self, Node};
+use crate::machine::state::{Lock, QueueEntry, Ticket, WaitQueue};
+use crate::machine::table::{Ref, Table};
+use core::iter::successors;
+use core::mem::replace;
+
+/// The queues of all locks that claims wait for.
+#[derive(Debug, Default)]
+pub(in crate::machine) struct Queues {
+    table: Table<WaitQueue>,
+    entries: Table<QueueEntry>,
+    /// The number of entries.
+    waiting: PerZone,
+}
+
+tables!(Queues in queues: Table<WaitQueue> { WaitQueue in table, QueueEntry in entries });
+
+impl Queues {
+    /// The number of locks that the claims of a zone wait for.
+    pub(crate) fn waiting_in(&self, zone: ZoneId) -> usize {
+        self.waiting.of(zone)
+    }
+
+    pub(crate) fn entry(&self, at: Ref<QueueEntry>) -> &QueueEntry {
+        self.entries.at(at)
+    }
+
+    /// The entries of all queues, for the functions of [`order`].
+    pub(crate) const fn entries(&self) -> &Table<QueueEntry> {
+        &self.entries
+    }
+
+    /// The queue of a lock. `None` if no claim waits.
+    pub(crate) fn of(&self, lock: &Lock) -> Option<&WaitQueue> {
+        lock.queue.map(|at| self.table.at(at))
+    }
+
+    /// The first entry of a queue.
+    pub(crate) fn first(&self, queue: &WaitQueue) -> Option<Ref<QueueEntry>> {
+        order::nth(&self.entries, queue.entries, 0)
+    }
+
+    /// The next entry to serve: the first that is not being offered the lock.
+    pub(crate) fn front(&self, queue: &WaitQueue) -> Option<Ref<QueueEntry>> {
+        order::nth(&self.entries, queue.entries, queue.offered)
+    }
+
+    /// The queue entries of a claim, in the order of keys.
+    pub(crate) fn entries_of(
+        &self,
+        ticket: &Ticket,
+    ) -> impl Iterator<Item = (Ref<QueueEntry>, &QueueEntry)> {
+        let and_record = |at| (at, self.entries.at(at));
+        let first = ticket.entries.map(and_record);
+        successors(first, move |(_, entry)| entry.next.map(and_record))
+    }
+
+    /// Whether the lock is held, or offered to a claim. An offered lock is reserved.
+    pub(crate) fn is_taken(&self, lock: &Lock) -> bool {
+        lock.holders.is_some() || self.of(lock).is_some_and(|queue| queue.offered > 0)
+    }
+
+    /// Whether the lock is held or waited for. Then it is fixed how it is shared.
+    pub(crate) fn is_used(&self, lock: &Lock) -> bool {
+        lock.holders.is_some() || self.of(lock).is_some_and(|queue| queue.entries.is_some())
+    }
+
+    /// Adds a claim to the queue of a lock. `next` is its entry for the next lock.
+    pub(crate) fn insert(
+        &mut self,
+        (ticket, wanted): (Ref<Ticket>, Wanted),
+        next: Option<Ref<QueueEntry>>,
+        tickets: &Tickets,
+        locks: &mut Locks,
+    ) -> Ref<QueueEntry> {
+        let queue = locks.at(wanted.lock).queue.unwrap_or_else(|| {
+            let queue = self.table.insert(WaitQueue::empty(wanted.lock));
+            self.attach(queue, locks);
+            queue
+        });
+        let at = self.entries.insert(QueueEntry {
+            ticket,
+            queue,
+            node: Node::alone(),
+            next,
+            packed_mode: wanted.packed_mode,
+            old: wanted.old,
+        });
+        self.waiting.add(tickets.at(ticket).zone, 1);
+        self.step_in(at, tickets, locks);
+        at
+    }
+
+    /// Makes a queue that of its lock.
+    pub(crate) fn attach(&self, at: Ref<WaitQueue>, locks: &mut Locks) {
+        locks.at_mut(self.table.at(at).lock).queue = Some(at);
+    }
+
+    /// Sets the entry for the claim's next lock.
+    pub(crate) fn link(&mut self, at: Ref<QueueEntry>, next: Option<Ref<QueueEntry>>) {
+        self.entries.at_mut(at).next = next;
+    }
+
+    /// Puts an entry into its queue, at the position of its claim. A lock that is being offered is
+    /// reserved.
+    pub(crate) fn step_in(&mut self, at: Ref<QueueEntry>, tickets: &Tickets, locks: &mut Locks) {
+        let entry = self.entries.at(at);
+        let (queue, packed_mode, old) = (entry.queue, entry.packed_mode, entry.old);
+        let ticket = tickets.at(entry.ticket);
+        if ticket.offered {
+            locks.take(self.table.at(queue).lock, packed_mode, self);
+        }
+        let (queue, queue_key) = (self.table.at_mut(queue), ticket.queue_key());
+        let is_before = |entry: &QueueEntry| tickets.at(entry.ticket).queue_key() < queue_key;
+        let root = order::insert(&mut self.entries, queue.entries, at, is_before);
+        queue.entries = Some(root);
+        if ticket.offered {
+            queue.offered += 1;
+        } else if let Some(old) = old {
+            queue.conversions.add(old, packed_mode);
+        }
+    }
+
+    /// Takes an entry out of its queue. Returns the lock.
+    pub(crate) fn step_out(
+        &mut self,
+        at: Ref<QueueEntry>,
+        offered: bool,
+        locks: &mut Locks,
+    ) -> Ref<Lock> {
+        let entry = self.entries.at(at);
+        let (queue, packed_mode, old) =
+            (self.table.at_mut(entry.queue), entry.packed_mode, entry.old);
+        let Some(root) = queue.entries else {
+            panic!("an entry is in its queue");
+        };
+        queue.entries = order::remove(&mut self.entries, root, at);
+        if offered {
+            queue.offered -= 1;
+            locks.give(queue.lock, packed_mode);
+        } else if let Some(old) = old {
+            queue.conversions.remove(old, packed_mode);
+        }
+        queue.lock
+    }
+
+    /// Removes an entry after [`Self::step_out`]. Returns the claim's entry for its next lock.
+    pub(crate) fn remove(&mut self, at: Ref<QueueEntry>, zone: ZoneId) -> Option<Ref<QueueEntry>> {
+        self.waiting.subtract(zone, 1);
+        self.entries.remove(at).next
+    }
+
+    /// Removes a queue that is empty and not in the work list. Returns whether it did.
+    pub(super) fn remove_if_idle(&mut self, at: Ref<WaitQueue>) -> bool {
+        let queue = self.table.at(at);
+        let is_idle = queue.entries.is_none() && !queue.in_work;
+        if is_idle {
+            self.table.remove(at);
+        }
+        is_idle
+    }
+
+    /// Notes whether a queue is in the work list. Returns whether it was before.
+    pub(crate) fn set_in_work(&mut self, at: Ref<WaitQueue>, in_work: bool) -> bool {
+        replace(&mut self.table.at_mut(at).in_work, in_work)
+    }
+
+    /// Builds the queues and the lists of the claims, after a snapshot was read.
+    pub(crate) fn rebuild(
+        &mut self,
+        tickets: &mut Tickets,
+        locks: &mut Locks,
+        grants: &Grants,
+    ) -> Checked {
+        let all = self.entries.iter();
+        let all =
+            all.map(|(at, entry)| (tickets.at(entry.ticket).id, self.at(entry.queue).lock, at));
+        let all = locks.in_order(all.collect());
+        for at in all.iter().rev() {
+            let entry = self.entries.at_mut(*at);
+            entry.next = tickets.change(entry.ticket, |ticket| ticket.entries.replace(*at));
+            if let Some(grant) = tickets.at(entry.ticket).converts() {
+                let old = grants.packed_mode_of(grant, self.table.at(entry.queue).lock);
+                entry.old = Some(old.ok_or(Violation("a converted lock is held"))?);
+            }
+        }
+        for at in all {
+            self.waiting.add(tickets.at(self.entry(at).ticket).zone, 1);
+            self.step_in(at, tickets, locks);
+        }
+        Ok(())
+    }
+
+    /// Checks the trees and the counts.
+    pub(crate) fn audit(&self, tickets: &Tickets) -> Checked {
+        for (_, queue) in self.table.iter() {
+            let is_sound = order::is_sound(&self.entries, queue.entries);
+            must(is_sound, "a wait queue counts its entries")?;
+        }
+        let zones = self
+            .entries
+            .iter()
+            .map(|(_, entry)| (tickets.at(entry.ticket).zone, 1));
+        must(self.waiting.counts(zones), "zones count waiting claims")
+    }
+}
+
+impl WaitQueue {
+    /// A queue without entries.
+    pub(in crate::machine) fn empty(lock: Ref<Lock>) -> Self {
+        Self {
+            lock,
+            entries: None,
+            offered: 0,
+            conversions: Conversions::default(),
+            in_work: false,
+        }
+    }
+}

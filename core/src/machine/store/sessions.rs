@@ -1,0 +1,154 @@
+//! Sessions, found by number and by identifier.
+
+use super::per_zone::PerZone;
+use crate::ids::{Fence, RequestSeq, ZoneId};
+use crate::machine::audit::{Checked, Violation, must};
+use crate::machine::index::{Hasher, Index};
+use crate::machine::named::NamedTable;
+use crate::machine::state::{Ending, Numbered, Session};
+use crate::machine::table::Ref;
+use alloc::vec::Vec;
+
+/// The sessions of all zones. One that has ended stays until its grants and tickets are removed,
+/// but is not found.
+#[derive(Debug, Default)]
+pub(in crate::machine) struct Sessions {
+    table: NamedTable<Session>,
+    identifiers: Index<Session>,
+    /// The number of sessions that have not ended.
+    open: PerZone,
+}
+
+tables!(Sessions in sessions: NamedTable<Session> { Session in table });
+
+/// The hash under which a session is in the index of identifiers. `None` if it is not.
+fn identifier_hash(hasher: Hasher, session: &Session) -> Option<u64> {
+    let is_named = session.ending.is_none() && !session.identifier.is_empty();
+    is_named.then(|| hasher.hash(session.zone, &session.identifier))
+}
+
+impl Sessions {
+    pub(crate) fn new(hasher: Hasher) -> Self {
+        Self {
+            table: NamedTable::new(hasher),
+            ..Self::default()
+        }
+    }
+
+    /// The number of sessions of a zone that have not ended.
+    pub(crate) fn open_in(&self, zone: ZoneId) -> usize {
+        self.open.of(zone)
+    }
+
+    /// The session of an owner in a zone that has this identifier.
+    pub(crate) fn namesake(&self, of: (ZoneId, u64), identifier: &[u8]) -> Option<Ref<Session>> {
+        let hash = self.table.hasher().hash(of.0, identifier);
+        self.identifiers.find(hash, |at| {
+            let session = self.table.at(at);
+            (session.zone, session.owner) == of && *session.identifier == *identifier
+        })
+    }
+
+    pub(crate) fn insert(&mut self, session: Session) {
+        let hasher = self.table.hasher();
+        let hash = identifier_hash(hasher, &session);
+        let at = self.table.insert(session);
+        if let Some(hash) = hash {
+            let rehash = |at| identifier_hash(hasher, self.table.at(at)).unwrap_or(0);
+            self.identifiers.insert(hash, at, rehash);
+        }
+        self.enlist(at);
+    }
+
+    fn enlist(&mut self, at: Ref<Session>) {
+        self.table.set_timer(at);
+        self.open.add(self.table.at(at).zone, 1);
+    }
+
+    /// The record of a session, for the parts that keep its grants and tickets.
+    pub(super) fn at_mut(&mut self, at: Ref<Session>) -> &mut Session {
+        self.table.at_mut(at)
+    }
+
+    /// Changes a session that has not ended, and moves its timer to its deadline.
+    pub(crate) fn change(&mut self, at: Ref<Session>, change: impl FnOnce(&mut Session)) {
+        change(self.table.at_mut(at));
+        self.table.set_timer(at);
+    }
+
+    /// Forgets the answers that the client has confirmed.
+    pub(crate) fn confirm(&mut self, at: Ref<Session>, done_through: RequestSeq) {
+        if done_through > self.table.at(at).done_through {
+            let session = self.table.at_mut(at);
+            session.done_through = done_through;
+            session.answers.retain(|answer| answer.seq > done_through);
+        }
+    }
+
+    /// The stored answers, by number.
+    pub(crate) fn answers_mut(&mut self, at: Ref<Session>) -> &mut Vec<Numbered> {
+        &mut self.table.at_mut(at).answers
+    }
+
+    /// The fences of the grants that operators took from a session or revoked.
+    pub(crate) fn taken_mut(&mut self, at: Ref<Session>) -> &mut Vec<Fence> {
+        &mut self.table.at_mut(at).taken
+    }
+
+    /// Ends a session. It is not found from then on.
+    pub(crate) fn end(&mut self, at: Ref<Session>, ending: Ending) {
+        if let Some(hash) = identifier_hash(self.table.hasher(), self.table.at(at)) {
+            self.identifiers.remove(hash, at);
+        }
+        self.table.stop_timer(at);
+        self.table.forget_name(at);
+        let session = self.table.at_mut(at);
+        assert!(session.ending.is_none(), "a session ends once");
+        (session.ending, session.answers) = (Some(ending), Vec::new());
+        self.open.subtract(session.zone, 1);
+    }
+
+    /// Removes a session that has ended and has nothing left.
+    pub(crate) fn remove(&mut self, at: Ref<Session>) -> Session {
+        self.table.remove(at)
+    }
+
+    fn not_ended(&self) -> impl Iterator<Item = (Ref<Session>, &Session)> {
+        self.table
+            .iter()
+            .filter(|(_, session)| session.ending.is_none())
+    }
+
+    /// Builds indexes, timers and counts, after a snapshot was read.
+    pub(crate) fn rebuild(&mut self) -> Checked {
+        must(
+            self.table.rebuild_index(),
+            "a session is found by its number",
+        )?;
+        let index = Index::of_table(
+            self.table.table(),
+            |session| identifier_hash(self.table.hasher(), session),
+            |a, b| (a.zone, a.owner, &a.identifier) == (b.zone, b.owner, &b.identifier),
+        );
+        self.identifiers = index.ok_or(Violation("a session is found by what it calls itself"))?;
+        let open: Vec<Ref<Session>> = self.not_ended().map(|(at, _)| at).collect();
+        open.into_iter().for_each(|at| self.enlist(at));
+        Ok(())
+    }
+
+    /// Checks indexes, timers and counts.
+    pub(crate) fn audit(&self) -> Checked {
+        for (at, session) in self.not_ended() {
+            let found = self.namesake((session.zone, session.owner), &session.identifier);
+            let is_found = found == Some(at).filter(|_| !session.identifier.is_empty());
+            must(is_found, "a session is found by what it calls itself")?;
+        }
+        let zones = self.not_ended().map(|(_, session)| (session.zone, 1));
+        must(self.open.counts(zones), "zones count their sessions")?;
+        let is_sound = self.table.is_sound(|session| session.ending.is_none());
+        must(
+            is_sound,
+            "a session is found, and has a deadline until it is over",
+        )
+    }
+}

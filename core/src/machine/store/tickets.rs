@@ -1,0 +1,139 @@
+//! Waiting claims.
+
+use super::Sessions;
+use crate::hash::hash64;
+use crate::ids::TicketId;
+use crate::machine::audit::{Checked, Violation, must};
+use crate::machine::callers::Callers;
+use crate::machine::index::Index;
+use crate::machine::list::{self, Link};
+use crate::machine::named::NamedTable;
+use crate::machine::state::{Grant, Requester, Session, Ticket};
+use crate::machine::table::Ref;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+
+/// The waiting claims of all zones, including those whose wait is over and that were not removed
+/// yet.
+#[derive(Debug, Default)]
+pub(in crate::machine) struct Tickets {
+    table: NamedTable<Ticket>,
+    /// The tickets of conversions, by the grant that they convert.
+    conversions: Index<Ticket>,
+}
+
+tables!(Tickets in tickets: NamedTable<Ticket> { Ticket in table });
+
+fn conversion_hash(grant: Ref<Grant>) -> u64 {
+    hash64(&grant.raw().to_le_bytes())
+}
+
+/// The ring of the tickets of one session.
+fn of_session(ticket: &mut Ticket) -> &mut Link<Ticket> {
+    let Requester::Session { beside, .. } = &mut ticket.requester else {
+        panic!("only a session's tickets are in its ring")
+    };
+    beside
+}
+
+impl Tickets {
+    /// The ticket that converts a grant, even if its wait is over.
+    pub(crate) fn conversion_of(&self, grant: Ref<Grant>) -> Option<Ref<Ticket>> {
+        let is_it = |at| self.table.at(at).converts() == Some(grant);
+        self.conversions.find(conversion_hash(grant), is_it)
+    }
+
+    /// The tickets of a session, oldest first.
+    pub(crate) fn of(&self, session: &Session) -> impl Iterator<Item = &Ticket> {
+        let ring = list::members(session.tickets, |at| self.table.at(at).asked_after());
+        ring.map(|at| self.table.at(at))
+    }
+
+    /// Adds a claim without queue entries.
+    pub(crate) fn insert(&mut self, ticket: Ticket, sessions: &mut Sessions) -> Ref<Ticket> {
+        let converts = ticket.converts();
+        let at = self.table.insert(ticket);
+        if let Some(grant) = converts {
+            let rehash = |at| self.table.at(at).converts().map_or(0, conversion_hash);
+            self.conversions.insert(conversion_hash(grant), at, rehash);
+        }
+        self.enlist(at, sessions);
+        at
+    }
+
+    /// Starts the timer of a ticket, and adds it to the end of its session's ring.
+    fn enlist(&mut self, at: Ref<Ticket>, sessions: &mut Sessions) {
+        self.table.set_timer(at);
+        if let Some(session) = self.table.at(at).session() {
+            let ring = &mut sessions.at_mut(session).tickets;
+            *ring = Some(list::push_back(
+                self.table.table_mut(),
+                *ring,
+                at,
+                of_session,
+            ));
+        }
+    }
+
+    /// Changes a ticket, and moves its timer to its deadline. A change of its position needs
+    /// `Machine::rejoin_queue`.
+    pub(crate) fn change<T>(
+        &mut self,
+        at: Ref<Ticket>,
+        change: impl FnOnce(&mut Ticket) -> T,
+    ) -> T {
+        let result = change(self.table.at_mut(at));
+        self.table.set_timer(at);
+        result
+    }
+
+    /// The servers that have clients of a claim.
+    pub(crate) fn callers_mut(&mut self, at: Ref<Ticket>) -> &mut Option<Box<Callers>> {
+        &mut self.table.at_mut(at).callers
+    }
+
+    /// Removes a ticket. Its queue entries stay.
+    pub(crate) fn remove(&mut self, at: Ref<Ticket>, sessions: &mut Sessions) -> Ticket {
+        let ticket = self.table.at(at);
+        if let Some(grant) = ticket.converts() {
+            self.conversions.remove(conversion_hash(grant), at);
+        }
+        if let Some(session) = ticket.session() {
+            let ring = &mut sessions.at_mut(session).tickets;
+            *ring = list::unlink(self.table.table_mut(), *ring, at, of_session);
+        }
+        self.table.remove(at)
+    }
+
+    /// Builds indexes, timers and rings, after a snapshot was read.
+    pub(crate) fn rebuild(&mut self, sessions: &mut Sessions) -> Checked {
+        must(
+            self.table.rebuild_index(),
+            "a ticket is found by its number",
+        )?;
+        let hash = |ticket: &Ticket| ticket.converts().map(conversion_hash);
+        let index = Index::of_table(self.table.table(), hash, |a, b| {
+            a.converts() == b.converts()
+        });
+        self.conversions = index.ok_or(Violation("a grant is converted once at a time"))?;
+        let all = self.table.iter().map(|(at, ticket)| (ticket.id, at));
+        let mut all: Vec<(TicketId, Ref<Ticket>)> = all.collect();
+        all.sort_unstable_by_key(|(id, at)| (*id, at.raw()));
+        all.into_iter()
+            .for_each(|(_, at)| self.enlist(at, sessions));
+        Ok(())
+    }
+
+    /// Checks indexes and timers.
+    pub(crate) fn audit(&self) -> Checked {
+        let all = || self.table.iter();
+        let converting = || all().filter_map(|(at, ticket)| Some((at, ticket.converts()?)));
+        let are_found = converting().all(|(at, grant)| self.conversion_of(grant) == Some(at));
+        let is_exact = converting().count() == self.conversions.len();
+        must(are_found && is_exact, "a grant finds its conversion")?;
+        must(
+            self.table.is_sound(|_| true),
+            "a ticket is found, and ends in time",
+        )
+    }
+}

@@ -1,0 +1,71 @@
+//! The users that hold locks or wait for them, and how many.
+
+use crate::ids::ZoneId;
+use crate::machine::audit::{Checked, must};
+use crate::machine::index::Hasher;
+use crate::machine::named::NamedTable;
+use crate::machine::state::User;
+use crate::machine::table::Ref;
+use alloc::vec::Vec;
+
+/// One record for each user and zone in which the user has locks. A cluster where no client
+/// authenticates has none.
+#[derive(Debug, Default)]
+pub(in crate::machine) struct Users {
+    table: NamedTable<User>,
+    /// Users that may have no locks left.
+    idle: Vec<Ref<User>>,
+}
+
+tables!(Users in users: NamedTable<User> { User in table });
+
+impl Users {
+    pub(crate) fn new(hasher: Hasher) -> Self {
+        let (table, idle) = (NamedTable::new(hasher), Vec::new());
+        Self { table, idle }
+    }
+
+    /// The record of a user that is about to get locks or to wait. It is created if necessary.
+    pub(crate) fn record_of(&mut self, zone: ZoneId, name: &[u8]) -> Ref<User> {
+        self.table.named(zone, name).unwrap_or_else(|| {
+            let (name, locks) = (name.into(), 0);
+            self.table.insert(User { zone, name, locks })
+        })
+    }
+
+    /// Adds to the number of locks that a user holds or waits for.
+    pub(crate) fn count(&mut self, user: Option<Ref<User>>, locks: usize) {
+        if let Some(user) = user {
+            self.table.at_mut(user).locks += locks;
+        }
+    }
+
+    /// Subtracts from the number of locks that a user holds or waits for. The record stays until
+    /// [`Self::forget_idle`], because a claim that ends may become a grant.
+    pub(crate) fn discount(&mut self, user: Option<Ref<User>>, locks: usize) {
+        let Some(at) = user else { return };
+        let user = self.table.at_mut(at);
+        user.locks -= locks;
+        if user.locks == 0 {
+            self.idle.push(at);
+        }
+    }
+
+    /// Removes the records of users that have no locks left.
+    pub(crate) fn forget_idle(&mut self) {
+        for at in self.idle.drain(..) {
+            // It may be listed twice, or have new locks.
+            if self.table.peek(at).is_some_and(|user| user.locks == 0) {
+                self.table.remove(at);
+            }
+        }
+    }
+
+    /// Builds index and counts after a snapshot was read, from the users of all claims.
+    pub(crate) fn rebuild(&mut self, claims: Vec<(Option<Ref<User>>, usize)>) -> Checked {
+        claims
+            .into_iter()
+            .for_each(|(user, locks)| self.count(user, locks));
+        must(self.table.rebuild_index(), "a user is found by name")
+    }
+}
