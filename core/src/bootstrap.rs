@@ -164,8 +164,9 @@ impl Record {
     }
 }
 
+// The order of the fields is their order on the wire.
 /// A founding message: the state of a server. It is both the question and the answer.
-#[derive(Clone, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Eq, PartialEq, Serialize, Deserialize)]
 pub struct BootstrapMessage {
     /// The sender's version of the founding messages.
     pub version: u8,

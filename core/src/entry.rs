@@ -16,6 +16,7 @@ use crate::ids::{Ballot, Epoch, NodeId, Round, Slot};
 use crate::limits::{COMMAND_BYTES_MAX, ENTRY_BYTES_MAX, ENTRY_COMMANDS_MAX};
 use crate::time::ClusterTime;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use serde::{Deserialize, Serialize};
 
 /// The length of the header.
 pub const HEADER_BYTES: usize = 16;
@@ -87,9 +88,10 @@ pub enum EntryError {
     },
 }
 
+// The order of the fields is their order on the wire.
 /// The beginning of a leadership. Everything that was chosen earlier under a lower ballot is below
 /// its slot, because the leader's quorum would have reported it otherwise.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq, Ord, PartialOrd)]
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq, Ord, PartialOrd, Serialize, Deserialize)]
 pub struct Start {
     /// The leader's ballot. Zero if no leader is known.
     pub ballot: Ballot,

@@ -8,6 +8,7 @@ use super::{Peer, Replica};
 use crate::ids::{NodeId, RecordNo};
 use crate::time::HostTime;
 use core::time::Duration;
+use serde::{Deserialize, Serialize};
 
 /// A disk hangs if a record is not durable after this time.
 const HANGS: Duration = Duration::from_millis(250);
@@ -20,8 +21,9 @@ const SLOW_BY: Duration = Duration::from_millis(25);
 /// The weight of a new sample in the mean of the disk's times, as a divisor.
 const MEAN_OVER: u32 = 8;
 
+// The order of the variants is their number on the wire. New ones go to the end.
 /// The free space on a server's disk, as its host judges it.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq, Serialize, Deserialize)]
 pub enum Space {
     /// Enough to take new work.
     #[default]
@@ -34,8 +36,9 @@ pub enum Space {
     Full,
 }
 
+// The order of the fields is their order on the wire.
 /// How fit a server is to lead, as it reports in each pong.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq, Serialize, Deserialize)]
 pub struct Fitness {
     /// Whether a majority, including this server, answers it.
     pub hears_quorum: bool,

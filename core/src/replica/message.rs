@@ -1,7 +1,8 @@
 //! The messages between servers.
 //!
 //! Every statement in a message stays true: the sender has made durable what the message relies on.
-//! `docs/CONSENSUS.md` has a table of the messages, with sender and receiver.
+//! `docs/CONSENSUS.md` has a table of the messages, with sender and receiver. In the types that
+//! derive `Serialize`, the order of fields and variants is their order on the wire.
 
 use super::fitness::Fitness;
 use crate::config::ConfigVersion;
@@ -10,11 +11,12 @@ use crate::ids::{Ballot, NodeId, Slot, SnapshotId, TraceId};
 use crate::time::ClusterTime;
 use alloc::vec::Vec;
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 /// Evidence that a leader lives, heard from the leader itself or relayed. Only a (ballot, beat)
 /// above all known ones counts (rule 25). A leader makes a new beat only while a quorum answers it
 /// and its proposals are decided (rule 26).
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq, Ord, PartialOrd)]
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq, Ord, PartialOrd, Serialize, Deserialize)]
 pub struct Beat {
     /// The leader's ballot.
     pub ballot: Ballot,
@@ -27,7 +29,7 @@ pub struct Beat {
 /// The agreed time that a server heard of, and the ballot of the leader that it heard it from. Time
 /// belongs to the log: of two values the one with the higher ballot counts, even if it is earlier
 /// (rule 19).
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq, Ord, PartialOrd)]
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq, Ord, PartialOrd, Serialize, Deserialize)]
 pub struct TimeHeard {
     /// The ballot under which the server accepted last. After a restart it is the highest in the
     /// log, or the promised one if the log has no accepts.
@@ -37,7 +39,7 @@ pub struct TimeHeard {
 }
 
 /// A hash of a server's log and answers up to a slot. It is equal on all servers that keep locks.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
 pub struct Digest {
     /// The last slot that the hash covers.
     pub slot: Slot,
@@ -57,7 +59,7 @@ pub struct Proposal {
 }
 
 /// Why a proposal was not appended. It changed nothing and may be proposed again.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
 pub enum Refused {
     /// The server that received the proposal does not lead.
     NotLeader,

@@ -17,6 +17,7 @@ use crate::limits::FRAME_BYTES_MAX;
 use crate::replica::message::Message;
 use alloc::vec::Vec;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use serde::{Serialize, de::DeserializeOwned};
 
 mod form;
 mod hello;
@@ -190,10 +191,10 @@ pub enum FrameError {
 /// Panics if it is larger than [`FRAME_BYTES_MAX`]. The code that makes a message limits its size.
 pub fn encode(header: &Header, body: &Body) -> Encoded {
     match body {
-        Body::Hello(hello) => seal(header, KIND_HELLO, &hello.form(), Vec::new()),
+        Body::Hello(hello) => seal(header, KIND_HELLO, hello, Vec::new()),
         Body::Refused(refusal) => seal(header, KIND_REFUSED, refusal, Vec::new()),
         Body::Message(message) => encode_message(header, message),
-        Body::Founding(word) => seal(header, KIND_FOUNDING, &hello::word_form(word), Vec::new()),
+        Body::Founding(word) => seal(header, KIND_FOUNDING, word, Vec::new()),
     }
 }
 
@@ -207,13 +208,9 @@ pub fn encode_message(header: &Header, message: &Message) -> Encoded {
 /// Takes the next frame from the front of `buffer`. `None` if it is not complete. The result shares
 /// the buffer's memory.
 pub fn decode(buffer: &mut BytesMut) -> Result<Option<Frame>, FrameError> {
-    let Some(bytes) = frame_bytes(buffer)? else {
-        return Ok(None);
-    };
-    if buffer.len() < bytes {
-        return Ok(None);
-    }
-    parse(&buffer.split_to(bytes).freeze()).map(Some)
+    let whole = frame_bytes(buffer)?.filter(|bytes| *bytes <= buffer.len());
+let frame = whole.map(|bytes| parse(&buffer.split_to(bytes).freeze()));
+frame.transpose()
 }
 
 /// The length of the frame at the front of `buffer`, including the prefix. `None` if the length
@@ -233,16 +230,13 @@ pub fn frame_bytes(buffer: &[u8]) -> Result<Option<usize>, FrameError> {
 
 /// Decodes one whole frame. Bytes after it are an error.
 pub fn parse(frame: &Bytes) -> Result<Frame, FrameError> {
-    let (expected, found) = (frame_bytes(frame)?.unwrap_or(HEADER_BYTES), frame.len());
-    if expected != found {
-        return Err(FrameError::Parts { expected, found });
-    }
+    ends_at(frame_bytes(frame)?.unwrap_or(HEADER_BYTES), frame.len())?;
     let (kind, header) = parse_header(frame)?;
     let head = frame.get(HEADER_BYTES..).unwrap_or_default();
     let body = match kind {
-        KIND_HELLO => Body::Hello(Hello::from_form(whole_head(head)?)),
+        KIND_HELLO => Body::Hello(whole_head(head)?),
         KIND_REFUSED => Body::Refused(whole_head(head)?),
-        KIND_FOUNDING => Body::Founding(hello::word_from_form(whole_head(head)?)),
+        KIND_FOUNDING => Body::Founding(whole_head(head)?),
         KIND_MESSAGE => {
             let (head, rest) = take_head::<form::Head>(head)?;
             let mut parts = form::Parts::new(frame, frame.len() - rest.len());
@@ -282,10 +276,7 @@ fn parse_header(frame: &[u8]) -> Result<(u8, Header), FrameError> {
 
 /// Decodes a postcard head, and checks that this server would encode it in the same way. Postcard
 /// accepts integers with needless bytes, and a message should have only one encoding.
-fn take_head<T>(bytes: &[u8]) -> Result<(T, &[u8]), FrameError>
-where
-    T: serde::de::DeserializeOwned + serde::Serialize,
-{
+fn take_head<T: DeserializeOwned + Serialize>(bytes: &[u8]) -> Result<(T, &[u8]), FrameError> {
     let (head, rest) = postcard::take_from_bytes::<T>(bytes).map_err(|_| FrameError::Head)?;
     let size = postcard::experimental::serialized_size(&head).map_err(|_| FrameError::Head)?;
     if size + rest.len() != bytes.len() {
@@ -295,21 +286,19 @@ where
     Ok((head, rest))
 }
 
-fn whole_head<T>(bytes: &[u8]) -> Result<T, FrameError>
-where
-    T: serde::de::DeserializeOwned + serde::Serialize,
-{
+fn whole_head<T: DeserializeOwned + Serialize>(bytes: &[u8]) -> Result<T, FrameError> {
     let (head, rest) = take_head(bytes)?;
     let found = HEADER_BYTES + bytes.len();
-    let expected = found - rest.len();
-    if expected == found {
-        Ok(head)
-    } else {
-        Err(FrameError::Parts { expected, found })
-    }
+ends_at(found - rest.len(), found).map(|()| head)
 }
 
-fn seal<T: serde::Serialize>(header: &Header, kind: u8, head: &T, parts: Vec<Bytes>) -> Encoded {
+/// Checks that the frame ends where its last part does.
+const fn ends_at(expected: usize, found: usize) -> Result<(), FrameError> {
+if expected != found { return Err(FrameError::Parts { expected, found }); }
+Ok(())
+}
+
+fn seal<T: Serialize>(header: &Header, kind: u8, head: &T, parts: Vec<Bytes>) -> Encoded {
     let mut bytes = Vec::with_capacity(HEADER_BYTES + 64);
     bytes.put_u64_le(0); // length and CRC are filled in at the end
     bytes.put_u8(VERSION);
@@ -322,9 +311,7 @@ fn seal<T: serde::Serialize>(header: &Header, kind: u8, head: &T, parts: Vec<Byt
     bytes.put_u64_le(header.incarnation.get());
     bytes.put_u64_le(header.boot.get());
     assert!(bytes.len() == HEADER_BYTES, "the header's layout is frozen");
-    let bytes = postcard::to_extend(head, bytes);
-    assert!(bytes.is_ok(), "plain numbers and lists always encode");
-    let mut bytes = bytes.unwrap_or_default();
+    let mut bytes = postcard::to_extend(head, bytes).expect("plain numbers and lists always encode");
 
     let len = bytes.len() + parts.iter().map(Bytes::len).sum::<usize>();
     assert!(

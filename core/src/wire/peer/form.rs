@@ -1,23 +1,17 @@
 //! The encoding of messages. A message has a head of plain numbers, followed by the raw bytes of
 //! entries and commands, whose lengths the head lists.
 //!
-//! The head is postcard: the number of the message, then its fields in the order that [`Head`] has. Slots,
+//! The head is postcard: the number of the message, then its fields in the order that [`Head`] has.
+//! The order of the fields and variants of the types in it is part of the format, too. Slots,
 //! rounds and epochs are below 2^62, or the frame is refused. [`Message`] tells what each message means.
 
-use super::FrameError;
+use super::{FrameError, ends_at};
 use crate::config::ConfigVersion;
 use crate::entry::{Entry, Start};
 use crate::ids::{Ballot, NodeId, Slot, SnapshotId, TraceId};
 use crate::limits::PROPOSALS_MAX;
 use crate::replica::fitness::Fitness;
-use crate::replica::fitness::Space;
-use crate::replica::message::Beat;
-use crate::replica::message::Digest;
-use crate::replica::message::Message;
-use crate::replica::message::Proposal;
-use crate::replica::message::Refused;
-use crate::replica::message::Report;
-use crate::replica::message::TimeHeard;
+use crate::replica::message::{Beat, Digest, Message, Proposal, Refused, Report, TimeHeard};
 use crate::time::ClusterTime;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -29,25 +23,6 @@ use serde::{Deserialize, Serialize};
 /// The most parts of one message. Every list below is checked against it while it is read.
 const PARTS_MAX: usize = PROPOSALS_MAX;
 
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(super) struct BeatForm(Ballot, u64, ClusterTime);
-
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(super) struct TimeHeardForm(Ballot, ClusterTime);
-
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(super) struct StartForm(Ballot, Slot);
-
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(super) enum SpaceForm {
-    Enough,
-    Low,
-    Full,
-}
-
-/// Whether the sender hears a quorum, its disk space, whether it stops, latency of its disk in µs.
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(super) struct FitnessForm(bool, SpaceForm, bool, u32);
 
 /// The length of a part.
 type Len = u32;
@@ -59,9 +34,9 @@ type ReportList = List<(Slot, Ballot, Len)>;
 pub(super) enum Head {
     /// Round, leader heard, last decided slot, mark of the configuration applied; last slot applied and the
     /// digest of the state there, if the sender keeps locks.
-    Ping(u64, BeatForm, Slot, ConfigVersion, Option<(Slot, u64)>),
+    Ping(u64, Beat, Slot, ConfigVersion, Option<Digest>),
     /// Round, promised ballot, leader heard, last decided slot, clock in ns, fitness.
-    Pong(u64, Ballot, BeatForm, Slot, u64, FitnessForm),
+    Pong(u64, Ballot, Beat, Slot, u64, Fitness),
     /// Ballot, last decided slot.
     PreVote(Ballot, Slot),
     /// Ballot, whether it is granted, promised ballot.
@@ -75,8 +50,8 @@ pub(super) enum Head {
         Slot,
         Option<Slot>,
         Slot,
-        TimeHeardForm,
-        StartForm,
+        TimeHeard,
+        Start,
         ReportList,
     ),
     /// Ballot, base, first slot, last slot to commit, length of each entry.
@@ -96,7 +71,7 @@ pub(super) enum Head {
     /// Of each command its number, its trace id or 0, and its length.
     Forward(List<(u64, TraceId, Len)>),
     /// Reason, numbers of the commands.
-    Refuse(RefusedForm, List<u64>),
+    Refuse(Refused, List<u64>),
     /// Slot and hash of the snapshot, number of its chunks.
     SnapshotOffer(SnapshotId, u32),
     /// Slot and hash of the snapshot, index of the chunk.
@@ -113,12 +88,6 @@ pub(super) enum Head {
     SnapshotWish(Slot),
 }
 
-#[derive(Serialize, Deserialize)]
-pub(super) enum RefusedForm {
-    NotLeader,
-    Busy,
-    DiskFull,
-}
 
 // One message per line reads best as a table.
 #[rustfmt::skip]
@@ -127,20 +96,16 @@ impl Head {
     pub(super) fn of(message: &Message, parts: &mut Vec<Bytes>) -> Self {
         use Message as M;
         match message {
-            M::Ping { round, beat, decided, mark, digest } => {
-                let digest = digest.map(|digest| (digest.slot, digest.hash));
-                Self::Ping(*round, beat_form(beat), *decided, *mark, digest)
-            }
+            M::Ping { round, beat, decided, mark, digest } => Self::Ping(*round, *beat, *decided, *mark, *digest),
             M::Pong { round, promised, beat, decided, clock_ns, fitness } => {
-                Self::Pong(*round, *promised, beat_form(beat), *decided, *clock_ns, fitness_form(*fitness))
+                Self::Pong(*round, *promised, *beat, *decided, *clock_ns, *fitness)
             }
             M::PreVote { ballot, decided } => Self::PreVote(*ballot, *decided),
             M::PreVoteReply { ballot, granted, promised } => Self::PreVoteReply(*ballot, *granted, *promised),
             M::Prepare { ballot, from, goes_on } => Self::Prepare(*ballot, *from, *goes_on),
             M::Promise { ballot, first, next, decided, heard, started, reports } => {
                 let report = |report: &Report| (report.slot, report.ballot, push(parts, report.entry.bytes()));
-                let (heard, started) = (TimeHeardForm(heard.ballot, heard.stamp), StartForm(started.ballot, started.slot));
-                Self::Promise(*ballot, *first, *next, *decided, heard, started, List::of(reports.iter().map(report)))
+                Self::Promise(*ballot, *first, *next, *decided, *heard, *started, List::of(reports.iter().map(report)))
             }
             M::Accept { ballot, base, first, entries, commit } => {
                 Self::Accept(*ballot, *base, *first, *commit, entry_list(entries, parts))
@@ -162,14 +127,7 @@ impl Head {
             M::SnapshotWish { from } => Self::SnapshotWish(*from),
             M::SnapshotGet { id, index } => Self::SnapshotGet(*id, *index),
             M::SnapshotChunk { id, index, bytes } => Self::SnapshotChunk(*id, *index, push(parts, bytes)),
-            M::Refuse { numbers, reason } => {
-                let reason = match reason {
-                    Refused::NotLeader => RefusedForm::NotLeader,
-                    Refused::Busy => RefusedForm::Busy,
-                    Refused::DiskFull => RefusedForm::DiskFull,
-                };
-                Self::Refuse(reason, List::of(numbers.iter().copied()))
-            }
+            M::Refuse { numbers, reason } => Self::Refuse(*reason, List::of(numbers.iter().copied())),
         }
     }
 
@@ -177,18 +135,14 @@ impl Head {
     pub(super) fn message(self, parts: &mut Parts<'_>) -> Result<Message, FrameError> {
         use Message as M;
         Ok(match self {
-            Self::Ping(round, beat, decided, mark, digest) => {
-                let digest = digest.map(|(slot, hash)| Digest { slot, hash });
-                M::Ping { round, beat: beat_of(beat), decided, mark, digest }
-            }
+            Self::Ping(round, beat, decided, mark, digest) => M::Ping { round, beat, decided, mark, digest },
             Self::Pong(round, promised, beat, decided, clock_ns, fitness) => {
-                M::Pong { round, promised, beat: beat_of(beat), decided, clock_ns, fitness: fitness_of(fitness) }
+                M::Pong { round, promised, beat, decided, clock_ns, fitness }
             }
             Self::PreVote(ballot, decided) => M::PreVote { ballot, decided },
             Self::PreVoteReply(ballot, granted, promised) => M::PreVoteReply { ballot, granted, promised },
             Self::Prepare(ballot, from, goes_on) => M::Prepare { ballot, from, goes_on },
-            Self::Promise(ballot, first, next, decided, TimeHeardForm(by, stamp), StartForm(leader, slot), list) => {
-                let (heard, started) = (TimeHeard { ballot: by, stamp }, Start { ballot: leader, slot });
+            Self::Promise(ballot, first, next, decided, heard, started, list) => {
                 M::Promise { ballot, first, next, decided, heard, started, reports: parts.reports(list)? }
             }
             Self::Accept(ballot, base, first, commit, list) => {
@@ -208,14 +162,7 @@ impl Head {
             Self::SnapshotWish(from) => M::SnapshotWish { from },
             Self::SnapshotGet(id, index) => M::SnapshotGet { id, index },
             Self::SnapshotChunk(id, index, len) => M::SnapshotChunk { id, index, bytes: parts.take(len)? },
-            Self::Refuse(reason, list) => M::Refuse {
-                numbers: list.0,
-                reason: match reason {
-                    RefusedForm::NotLeader => Refused::NotLeader,
-                    RefusedForm::Busy => Refused::Busy,
-                    RefusedForm::DiskFull => Refused::DiskFull,
-                },
-            },
+            Self::Refuse(reason, list) => M::Refuse { numbers: list.0, reason },
         })
     }
 }
@@ -251,7 +198,7 @@ impl<'a> Parts<'a> {
         list.0.into_iter().map(|len| self.entry(len)).collect()
     }
 
-    fn reports(&mut self, list: List<(Slot, Ballot, Len)>) -> Result<Vec<Report>, FrameError> {
+    fn reports(&mut self, list: ReportList) -> Result<Vec<Report>, FrameError> {
         let report = |(slot, ballot, len)| {
             Ok(Report {
                 slot,
@@ -276,62 +223,22 @@ impl<'a> Parts<'a> {
 
     /// Checks that nothing follows the last part.
     pub(super) fn finish(self) -> Result<(), FrameError> {
-        let (expected, found) = (self.at, self.frame.len());
-        if expected == found {
-            Ok(())
-        } else {
-            Err(FrameError::Parts { expected, found })
-        }
+        ends_at(self.at, self.frame.len())
     }
 }
 
 fn push(parts: &mut Vec<Bytes>, bytes: &Bytes) -> Len {
-    parts.push(bytes.clone());
-    let len = Len::try_from(bytes.len());
-    assert!(len.is_ok(), "a part is smaller than a frame");
-    len.unwrap_or_default()
+parts.push(bytes.clone());
+Len::try_from(bytes.len()).expect("a part is smaller than a frame")
 }
 
 fn entry_list(entries: &[Entry], parts: &mut Vec<Bytes>) -> List<Len> {
     List::of(entries.iter().map(|entry| push(parts, entry.bytes())))
 }
 
-const fn beat_form(beat: &Beat) -> BeatForm {
-    BeatForm(beat.ballot, beat.beat, beat.stamp)
-}
 
-const fn fitness_form(fitness: Fitness) -> FitnessForm {
-    let space = match fitness.space {
-        Space::Enough => SpaceForm::Enough,
-        Space::Low => SpaceForm::Low,
-        Space::Full => SpaceForm::Full,
-    };
-    FitnessForm(fitness.hears_quorum, space, fitness.stops, fitness.disk_us)
-}
 
-const fn fitness_of(form: FitnessForm) -> Fitness {
-    let FitnessForm(hears_quorum, space, stops, disk_us) = form;
-    let space = match space {
-        SpaceForm::Enough => Space::Enough,
-        SpaceForm::Low => Space::Low,
-        SpaceForm::Full => Space::Full,
-    };
-    Fitness {
-        hears_quorum,
-        space,
-        stops,
-        disk_us,
-    }
-}
 
-const fn beat_of(form: BeatForm) -> Beat {
-    let BeatForm(ballot, beat, stamp) = form;
-    Beat {
-        ballot,
-        beat,
-        stamp,
-    }
-}
 
 /// A list with at most [`PARTS_MAX`] items. Reading stops at a longer one, whatever its length
 /// field states.

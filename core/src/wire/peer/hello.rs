@@ -6,18 +6,16 @@
 //! link.
 
 use super::{FrameError, Header, VERSION, cluster_hash};
-use crate::bootstrap;
-use crate::bootstrap::{BootstrapMessage, Stage};
-use crate::config::Config;
-use crate::config::ConfigRelation;
-use crate::config::ConfigVersion;
+use crate::bootstrap::{self, BootstrapMessage, Stage};
+use crate::config::{Config, ConfigRelation, ConfigVersion};
 use crate::ids::{Boot, ClusterId, Epoch, GroupId, Incarnation, NodeId};
 use crate::limits::MEMBERS_MAX;
 use alloc::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
+// The order of the fields is their order on the wire.
 /// The first frame of a server on a link, which identifies it.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
 pub struct Hello {
     /// The version of all frames after the hellos. Later versions can read its frames.
     pub version: u8,
@@ -52,30 +50,7 @@ pub(super) struct HelloForm(
 /// The encoding of a founding message.
 pub(super) type WordForm<S> = (u8, ClusterId, u64, NodeId, NodeId, Incarnation, S);
 
-pub(super) const fn word_form(word: &BootstrapMessage) -> WordForm<&Stage> {
-    (
-        word.version,
-        word.cluster,
-        word.list,
-        word.node,
-        word.to,
-        word.incarnation,
-        &word.stage,
-    )
-}
 
-pub(super) fn word_from_form(form: WordForm<Stage>) -> BootstrapMessage {
-    let (version, cluster, list, node, to, incarnation, stage) = form;
-    BootstrapMessage {
-        version,
-        cluster,
-        list,
-        node,
-        to,
-        incarnation,
-        stage,
-    }
-}
 
 /// The header of a frame with a founding message. There is no epoch and no start at that time.
 pub fn founding_header(word: &BootstrapMessage) -> Header {
@@ -90,32 +65,7 @@ pub fn founding_header(word: &BootstrapMessage) -> Header {
 }
 
 impl Hello {
-    pub(super) const fn form(&self) -> HelloForm {
-        HelloForm(
-            self.version,
-            self.cluster,
-            self.node,
-            self.to,
-            self.incarnation,
-            self.boot,
-            self.epoch,
-            self.mark,
-        )
-    }
 
-    pub(super) const fn from_form(form: HelloForm) -> Self {
-        let HelloForm(version, cluster, node, to, incarnation, boot, epoch, mark) = form;
-        Self {
-            version,
-            cluster,
-            node,
-            to,
-            incarnation,
-            boot,
-            epoch,
-            mark,
-        }
-    }
 
     /// The header that all frames of this sender must have.
     pub fn header(&self) -> Header {
@@ -245,13 +195,7 @@ pub struct PeerHandshake {
 impl PeerHandshake {
     /// Creates it for the server that `config` names as itself.
     pub const fn new(config: Config, incarnation: Incarnation, boot: Boot) -> Self {
-        let known = BTreeMap::new();
-        Self {
-            config,
-            incarnation,
-            boot,
-            known,
-        }
+        Self { config, incarnation, boot, known: BTreeMap::new() }
     }
 
     /// Takes a new version of the shared configuration, and forgets removed members.
