@@ -6,8 +6,8 @@ use core::fmt;
 use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
-macro_rules! id {
-    ($(#[$doc:meta])* $name:ident($repr:ty)) => {
+macro_rules! ids {
+    ($($(#[$doc:meta])* $name:ident($repr:ty),)*) => {$(
         #[derive(
             Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd, Serialize, Deserialize,
         )]
@@ -31,7 +31,7 @@ macro_rules! id {
                 self.0.fmt(f)
             }
         }
-    };
+    )*};
 }
 
 /// Every counter that is read from outside must be below this. So there is always a next number,
@@ -43,8 +43,11 @@ pub const COUNTED_BELOW: u64 = 1 << 62;
 #[error("nothing is counted to {0}")]
 pub struct Uncountable(u64);
 
-macro_rules! counter {
-    ($name:ident) => {
+/// Defines identifiers that count up, and are below [`COUNTED_BELOW`] when they are read.
+macro_rules! counters {
+    ($($(#[$doc:meta])* $name:ident,)*) => {$(
+        ids! { $(#[$doc])* #[serde(try_from = "u64")] $name(u64), }
+
         impl TryFrom<u64> for $name {
             type Error = Uncountable;
 
@@ -68,58 +71,60 @@ macro_rules! counter {
                 Self(self.0.saturating_sub(1))
             }
         }
-    };
+    )*};
 }
 
-id!(
+ids! {
     /// A member of the cluster. A number is never reused, not even for a replacement.
-    NodeId(u64)
-);
-id!(
+    NodeId(u64),
     /// A replication group. The only one is group 0.
-    GroupId(u32)
-);
-id!(
-    /// The number of a membership. Ballots of a later epoch are higher.
-    #[serde(try_from = "u64")]
-    Epoch(u64)
-);
-id!(
+    GroupId(u32),
     /// A change of the shared configuration, named by the slot of its entry. Zero is the founding
     /// configuration.
-    ChangeId(u64)
-);
-id!(
-    /// An attempt to lead, within an epoch.
-    #[serde(try_from = "u64")]
-    Round(u64)
-);
-id!(
-    /// A position in the replicated log, from 1. Zero is the position before the first entry.
-    #[serde(try_from = "u64")]
-    Slot(u64)
-);
-id!(
-    /// A record of this server's own write-ahead log, from 1, without gaps within one start.
-    #[serde(try_from = "u64")]
-    RecordNo(u64)
-);
-id!(
+    ChangeId(u64),
     /// A byte position in this server's own write-ahead log, counted from the first byte of its
     /// first segment.
-    Lsn(u64)
-);
-id!(
+    Lsn(u64),
+    /// A data directory, named by a random number that is drawn when the directory is made.
+    Incarnation(u64),
+    /// A tenant. Every key, session and fence belongs to one. Zero is the zone `default`.
+    ZoneId(u32),
+    /// A waiting claim, named by the slot of the command that made it and the command's place in
+    /// that slot. It is never reused, in any zone.
+    TicketId(u64),
+    /// The version of the data on a lock. It grows with each write, also after all data was
+    /// removed. Zero means that there is no data.
+    Version(u64),
+    /// A session, named by the slot of the command that opened it and the command's place in that
+    /// slot.
+    SessionId(u128),
+    /// The name that a client gives to a request, so that a retry is recognized
+    /// (`Idempotency-Key`).
+    RequestId(u128),
+    /// The seed of all randomness in the core.
+    Seed(u64),
+}
+
+counters! {
+    /// The number of a membership. Ballots of a later epoch are higher.
+    Epoch,
+    /// An attempt to lead, within an epoch.
+    Round,
+    /// A position in the replicated log, from 1. Zero is the position before the first entry.
+    Slot,
+    /// A record of this server's own write-ahead log, from 1, without gaps within one start.
+    RecordNo,
     /// A file of the write-ahead log, from 1, without gaps.
-    #[serde(try_from = "u64")]
-    SegmentNo(u64)
-);
-id!(
+    SegmentNo,
     /// A start of a server. The superblock remembers it, and each start has a higher number than
     /// the one before.
-    #[serde(try_from = "u64")]
-    Boot(u64)
-);
+    Boot,
+    /// The fencing number of a grant. It grows with every grant of a zone, and a store behind the
+    /// lock refuses a smaller one than it has seen.
+    Fence,
+    /// The number of a request within its session, from 1.
+    RequestSeq,
+}
 
 impl Boot {
     /// The first start of a data directory.
@@ -153,35 +158,6 @@ impl Boot {
         ((self.0 >> Self::SECOND_BITS) + self.0 % Self::SECONDS) << 40
     }
 }
-id!(
-    /// A data directory, named by a random number that is drawn when the directory is made.
-    Incarnation(u64)
-);
-id!(
-    /// A tenant. Every key, session and fence belongs to one. Zero is the zone `default`.
-    ZoneId(u32)
-);
-id!(
-    /// The fencing number of a grant. It grows with every grant of a zone, and a store behind the
-    /// lock refuses a smaller one than it has seen.
-    #[serde(try_from = "u64")]
-    Fence(u64)
-);
-id!(
-    /// A waiting claim, named by the slot of the command that made it and the command's place in
-    /// that slot. It is never reused, in any zone.
-    TicketId(u64)
-);
-id!(
-    /// The version of the data on a lock. It grows with each write, also after all data was
-    /// removed. Zero means that there is no data.
-    Version(u64)
-);
-id!(
-    /// A session, named by the slot of the command that opened it and the command's place in that
-    /// slot.
-    SessionId(u128)
-);
 
 impl SessionId {
     /// The text form: 32 hex digits.
@@ -196,29 +172,6 @@ impl SessionId {
         id.filter(|id| is_hex && *id != 0).map(Self)
     }
 }
-id!(
-    /// The name that a client gives to a request, so that a retry is recognized
-    /// (`Idempotency-Key`).
-    RequestId(u128)
-);
-id!(
-    /// The number of a request within its session, from 1.
-    #[serde(try_from = "u64")]
-    RequestSeq(u64)
-);
-id!(
-    /// The seed of all randomness in the core.
-    Seed(u64)
-);
-
-counter!(Boot);
-counter!(Epoch);
-counter!(Fence);
-counter!(RecordNo);
-counter!(RequestSeq);
-counter!(Round);
-counter!(SegmentNo);
-counter!(Slot);
 
 /// The identifier of a cluster. A server of another cluster is refused at the first message.
 #[derive(
@@ -312,11 +265,7 @@ pub struct Ballot {
 
 impl Ballot {
     /// Below every ballot that a server can own.
-    pub const ZERO: Self = Self {
-        epoch: Epoch::new(0),
-        round: Round::new(0),
-        node: NodeId::new(0),
-    };
+    pub const ZERO: Self = Self::opening(Epoch::new(0));
 
     /// Below every ballot that a server can own in `epoch`, and above those of all earlier epochs.
     pub const fn opening(epoch: Epoch) -> Self {
