@@ -1,26 +1,24 @@
-//! Helpers for slices and lengths that never go out of bounds.
+//! Helpers for slices and lengths that never go out of bounds, and what several formats share.
 
-use super::ATOM_BYTES;
+use super::{ATOM_BYTES, Identity};
+use crate::hash::hash64;
+use crate::ids::{Ballot, ClusterId, Epoch, Incarnation, NodeId, Round};
+use bytes::{Buf, BufMut};
+use crc32fast::Hasher;
 
 /// A length as written to the log. No buffer here is longer than 2^32 bytes.
 pub(super) fn u32_of(len: usize) -> u32 {
-    let Ok(len) = u32::try_from(len) else {
-        panic!("a length in the log fits 32 bits");
-    };
-    len
+    u32::try_from(len).expect("a length in the log fits 32 bits")
 }
 
 /// A length or offset in a file.
 pub(super) fn u64_of(len: usize) -> u64 {
-    let Ok(len) = u64::try_from(len) else {
-        panic!("a length in memory fits 64 bits");
-    };
-    len
+    u64::try_from(len).expect("a length in memory fits 64 bits")
 }
 
 /// A length read from a file. `usize::MAX` if it exceeds what memory can hold.
-pub(super) fn usize_of(len: u64) -> usize {
-    usize::try_from(len).unwrap_or(usize::MAX)
+pub(super) fn usize_of(len: impl Into<u64>) -> usize {
+    usize::try_from(len.into()).unwrap_or(usize::MAX)
 }
 
 /// `len` rounded up to a multiple of `unit`, or `usize::MAX` if that overflows.
@@ -48,4 +46,46 @@ pub(super) fn written_end(bytes: &[u8], from: usize) -> usize {
     let atoms = rest.chunks(ATOM_BYTES);
     let dirty = atoms.len() - atoms.rev().take_while(|atom| is_zero(atom)).count();
     from + (dirty * ATOM_BYTES).min(rest.len())
+}
+
+/// The CRC-32 of `parts` in a row, continued from the checksum `before`.
+pub(super) fn crc_over(before: u32, parts: &[&[u8]]) -> u32 {
+    let mut hasher = Hasher::new_with_initial(before);
+    parts.iter().for_each(|part| hasher.update(part));
+    hasher.finalize()
+}
+
+/// Fills the first eight bytes with the hash of the others.
+pub(super) fn put_check(bytes: &mut [u8]) {
+    if let Some((check, rest)) = bytes.split_first_chunk_mut() {
+        *check = hash64(rest).to_le_bytes();
+    }
+}
+
+pub(super) fn put_ballot(to: &mut impl BufMut, ballot: Ballot) {
+    to.put_u64_le(ballot.epoch.get());
+    to.put_u64_le(ballot.round.get());
+    to.put_u64_le(ballot.node.get());
+}
+
+pub(super) fn get_ballot(from: &mut &[u8]) -> Ballot {
+    Ballot {
+        epoch: Epoch::new(from.get_u64_le()),
+        round: Round::new(from.get_u64_le()),
+        node: NodeId::new(from.get_u64_le()),
+    }
+}
+
+pub(super) fn put_identity(to: &mut impl BufMut, identity: &Identity) {
+    to.put_slice(&identity.cluster.0);
+    to.put_u64_le(identity.node.get());
+    to.put_u64_le(identity.incarnation.get());
+}
+
+pub(super) fn get_identity(from: &mut &[u8]) -> Identity {
+    Identity {
+        cluster: ClusterId(from.get_u128().to_be_bytes()),
+        node: NodeId::new(from.get_u64_le()),
+        incarnation: Incarnation::new(from.get_u64_le()),
+    }
 }

@@ -124,3 +124,19 @@ pub enum Problem {
         upto: Slot,
     },
 }
+
+/// Checks that the field `what` has the value that it must have.
+pub(super) const fn check_field(
+    what: &'static str,
+    expected: u64,
+    found: u64,
+) -> Result<(), Problem> {
+    if expected != found {
+        return Err(Problem::Field {
+            what,
+            expected,
+            found,
+        });
+    }
+    Ok(())
+}

@@ -93,13 +93,7 @@ impl SlotIndex {
         let last = self.shelves.last_mut();
         let shelf = match last.filter(|shelf| shelf.segment == span.segment) {
             Some(shelf) => shelf,
-            None => {
-                self.shelves.push(SegmentPieces::of(span.segment));
-                let Some(shelf) = self.shelves.last_mut() else {
-                    panic!("a shelf was added");
-                };
-                shelf
-            }
+            None => self.shelves.push_mut(SegmentPieces::of(span.segment)),
         };
         shelf.min = shelf.min.min(min);
         shelf.max = shelf.max.max(max);
@@ -163,9 +157,7 @@ impl SlotIndex {
             best: BTreeMap::new(),
         }
     }
-}
 
-impl SlotIndex {
     /// The pieces that may hold slots from `from` to `upto`, and the last slot that they cover. It
     /// stops early, so that a load does not walk a long log to its end.
     fn candidates(&self, from: Slot, upto: Slot) -> (Vec<Piece>, Slot) {

@@ -15,11 +15,10 @@
 //! The first eight bytes are never all zero. A group is stored with them last, so recovery
 //! recognizes a group that was only partly stored when one of its pages was written back.
 
-use super::bytes::{round_up, u64_of, usize_of};
-use super::damage::Problem;
-use crate::ids::{Ballot, Epoch, GroupId, Lsn, NodeId, Round, Slot};
+use super::bytes::{crc_over, get_ballot, part, put_ballot, round_up, u64_of, usize_of};
+use super::damage::{Problem, check_field};
+use crate::ids::{Ballot, Epoch, GroupId, Lsn, Slot};
 use bytes::{Buf, BufMut};
-use crc32fast::Hasher;
 
 /// The length of the header.
 pub(super) const HEAD_BYTES: usize = 80;
@@ -94,7 +93,7 @@ impl Head {
 
     /// The length of the whole record.
     pub(super) fn record_bytes(&self) -> usize {
-        record_bytes(usize_of(u64::from(self.len)))
+        record_bytes(usize_of(self.len))
     }
 
     /// The position at which the record's group begins.
@@ -116,9 +115,7 @@ impl Head {
         to.put_u32_le(self.group.get());
         to.put_u32_le(self.back);
         to.put_u64_le(self.epoch.get());
-        to.put_u64_le(self.ballot.epoch.get());
-        to.put_u64_le(self.ballot.round.get());
-        to.put_u64_le(self.ballot.node.get());
+        put_ballot(&mut to, self.ballot);
         to.put_u64_le(self.base.get());
         to.put_u64_le(self.slot.get());
         assert!(to.is_empty(), "a header has 80 bytes");
@@ -129,10 +126,7 @@ impl Head {
     /// `payload` includes its padding.
     pub(super) fn chain_after(&self, before: u32, payload: &[u8]) -> u32 {
         let bytes = Self { chain: 0, ..*self }.bytes(0);
-        let mut hasher = Hasher::new_with_initial(before);
-        hasher.update(&bytes);
-        hasher.update(payload);
-        hasher.finalize()
+        crc_over(before, &[&bytes, payload])
     }
 
     /// Encodes the header with its checksum.
@@ -157,13 +151,7 @@ impl Head {
             return Err(Problem::Version { found: version });
         }
         let kind = Kind::from_code(kind).ok_or(Problem::Kind { found: kind })?;
-        if flags != 0 {
-            return Err(Problem::Field {
-                what: "the flags byte",
-                expected: 0,
-                found: u64::from(flags),
-            });
-        }
+        check_field("the flags byte", 0, flags.into())?;
         Ok(Self {
             kind,
             lsn: Lsn::new(from.get_u64_le()),
@@ -179,24 +167,13 @@ impl Head {
     }
 }
 
-/// Reads a ballot.
-pub(super) fn get_ballot(from: &mut &[u8]) -> Ballot {
-    Ballot {
-        epoch: Epoch::new(from.get_u64_le()),
-        round: Round::new(from.get_u64_le()),
-        node: NodeId::new(from.get_u64_le()),
-    }
-}
-
 /// The length of a record with a payload of `len` bytes.
 pub(super) fn record_bytes(len: usize) -> usize {
     round_up(len.saturating_add(HEAD_BYTES), ALIGN)
 }
 
 fn head_crc(seed: u32, bytes: &[u8; HEAD_BYTES]) -> u32 {
-    let mut hasher = Hasher::new_with_initial(seed);
-    hasher.update(bytes.get(4..).unwrap_or_default());
-    hasher.finalize()
+    crc_over(seed, &[part(bytes, 4, HEAD_BYTES)])
 }
 
 /// A record that passed its checks.
@@ -250,17 +227,8 @@ pub(super) fn record_at(
             found: head.chain,
         });
     }
-    let payload = payload
-        .get(..usize_of(u64::from(head.len)))
-        .unwrap_or_default();
+    let payload = payload.get(..usize_of(head.len)).unwrap_or_default();
     Ok(Found { head, payload })
-}
-
-/// The chained checksum after a segment's header, which is no record.
-pub(super) fn chain_over(before: u32, bytes: &[u8]) -> u32 {
-    let mut hasher = Hasher::new_with_initial(before);
-    hasher.update(bytes);
-    hasher.finalize()
 }
 
 #[cfg(test)]

@@ -2,10 +2,10 @@
 
 use self::group::{Broken, Segment, Start, Whole};
 use self::winners::Winners;
-use super::bytes::{is_zero, part, round_up, u64_of, usize_of, written_end};
+use super::bytes::{crc_over, is_zero, part, round_up, u64_of, usize_of, written_end};
 use super::damage::{Damage, Problem};
 use super::index::{SlotIndex, Span};
-use super::record::{Found, chain_over};
+use super::record::Found;
 use super::seal::End;
 use super::segment::SegmentHeader;
 use super::superblock::Superblock;
@@ -267,16 +267,7 @@ impl Recovery {
             Ok(header) => header,
             Err(problem) => return Ok(Err(Broken { at: 0, problem })),
         };
-        let expected = SegmentHeader {
-            identity: self.superblock.identity,
-            number: at.segment,
-            bytes: at.segment_bytes,
-            first: at.first,
-            before: at.end,
-            groups: at.groups,
-            boot: header.boot,
-        };
-        let compared = header.compare(&expected);
+        let compared = header.compare(&at.header(self.superblock.identity, header.boot));
         compared.map_err(|problem| match &self.at {
             // The segment before lost whole groups from its end.
             Some(before) if header.before.lsn > before.end.lsn => Damage {
@@ -289,7 +280,7 @@ impl Recovery {
         })?;
         Ok(Ok(Start {
             records: SECTOR_BYTES,
-            chain: chain_over(start.chain, sector),
+            chain: crc_over(start.chain, &[sector]),
             ..start
         }))
     }
@@ -323,17 +314,14 @@ impl Recovery {
         start: Start,
         whole: Whole<'_>,
     ) -> Result<(), Damage> {
-        let seal_problem = if whole.seal.number != at.groups + 1 {
-            Some("its number is not the next")
-        } else if whole.seal.before_end != at.end
+        let wrong_seal = |what| Err(segment.damage(start.at, None, Problem::Seal(what)));
+        if whole.seal.number != at.groups + 1 {
+            return wrong_seal("its number is not the next");
+        }
+        if whole.seal.before_end != at.end
             || (whole.seal.before != at.last && !self.is_first_left(at))
         {
-            Some("the group before it is not the one that it repeats")
-        } else {
-            None
-        };
-        if let Some(what) = seal_problem {
-            return Err(segment.damage(start.at, None, Problem::Seal(what)));
+            return wrong_seal("the group before it is not the one that it repeats");
         }
         for (offset, found) in &whole.records {
             let slot = Some(found.head.slot);
@@ -376,10 +364,8 @@ impl Recovery {
     pub fn finish(self) -> Result<Tail, Damage> {
         let superblock = self.superblock;
         let at = self.at.ok_or(missing(superblock.first_segment))?;
-        let (started, followed) = (self.winners.started(), self.winners.followed());
-        let bytes = self.winners.bytes();
-        let (decided, accepted) = self.winners.finish()?;
-        let boot = superblock.boot;
+        let recovered = self.winners.finish(&superblock)?;
+        let (identity, boot) = (superblock.identity, superblock.boot);
         Ok(Tail {
             verdict: self
                 .dropped
@@ -388,17 +374,8 @@ impl Recovery {
             zero: self.dropped.map(|dropped| dropped.zero),
             sync: at.segment,
             spare: at.segment.next(),
-            recovered: Recovered {
-                boot,
-                promised: superblock.promised,
-                membership: superblock.membership,
-                decided,
-                accepted,
-                started,
-                followed,
-                bytes,
-            },
-            writer: Writer::new(superblock.identity, boot, self.sizes, at, self.index),
+            recovered,
+            writer: Writer::new(identity, boot, self.sizes, at, self.index),
         })
     }
 }

@@ -16,9 +16,9 @@
 //! The seal has its own check in addition to the chain, because the chain cannot be verified after
 //! a damaged record. The seal then tells which record is damaged.
 
-use super::bytes::{u32_of, u64_of, usize_of};
+use super::bytes::{get_ballot, put_ballot, put_check, u32_of, u64_of, usize_of};
 use super::damage::Problem;
-use super::record::{Kind, get_ballot};
+use super::record::{Head, Kind};
 use crate::hash::hash64;
 use crate::ids::{Ballot, Boot, Lsn, RecordNo, Slot};
 use alloc::vec::Vec;
@@ -38,6 +38,21 @@ pub(super) struct Sealed {
     pub(super) slot: Slot,
     pub(super) ballot: Ballot,
     pub(super) hash: u64,
+}
+
+impl Sealed {
+    /// Describes a record. `payload` is without its padding.
+    pub(super) fn of(head: &Head, payload: &[u8]) -> Self {
+        Self {
+            back: head.back,
+            len: head.len,
+            kind: head.kind,
+            chain: head.chain,
+            slot: head.slot,
+            ballot: head.ballot,
+            hash: hash64(payload),
+        }
+    }
 }
 
 /// Consecutive atoms of a group whose content is all zero.
@@ -137,10 +152,7 @@ impl Seal {
             to.len() == self.payload_bytes(),
             "a seal is as long as it was reckoned"
         );
-        let check = hash64(to.get(8..).unwrap_or_default());
-        if let Some(place) = to.first_chunk_mut::<8>() {
-            *place = check.to_le_bytes();
-        }
+        put_check(&mut to);
         to
     }
 
@@ -159,7 +171,7 @@ impl Seal {
             lsn: Lsn::new(head.get_u64_le()),
             chain: head.get_u32_le(),
         };
-        let mut count = || usize_of(u64::from(head.get_u32_le()));
+        let mut count = || usize_of(head.get_u32_le());
         let (records, before_records) = (count(), count());
         let (zeros, before_zeros, unused) = (count(), count(), count());
         let expected = (records.saturating_add(before_records))
@@ -177,12 +189,6 @@ impl Seal {
             before_end,
         })
     }
-}
-
-fn put_ballot(to: &mut Vec<u8>, ballot: Ballot) {
-    to.put_u64_le(ballot.epoch.get());
-    to.put_u64_le(ballot.round.get());
-    to.put_u64_le(ballot.node.get());
 }
 
 fn put_summary(to: &mut Vec<u8>, summary: &Summary) {

@@ -11,12 +11,12 @@
 //! The same bytes are repeated at offset 2048. The rest of the sector is filled with 0x5a, so that
 //! no atom of it is all zero.
 
-use super::bytes::part;
-use super::damage::Problem;
+use super::bytes::{get_identity, part, put_identity};
+use super::damage::{Problem, check_field};
 use super::seal::{End, Summary};
 use super::writer::Position;
 use super::{Identity, SECTOR_BYTES};
-use crate::ids::{Boot, COUNTED_BELOW, ClusterId, Incarnation, Lsn, NodeId, SegmentNo};
+use crate::ids::{Boot, COUNTED_BELOW, Lsn, SegmentNo};
 use alloc::vec::Vec;
 use bytes::{Buf, BufMut};
 use crc32fast::hash;
@@ -55,9 +55,7 @@ impl SegmentHeader {
 
     fn copy(&self) -> Vec<u8> {
         let mut body = Vec::with_capacity(COPY_BYTES);
-        body.put_slice(&self.identity.cluster.0);
-        body.put_u64_le(self.identity.node.get());
-        body.put_u64_le(self.identity.incarnation.get());
+        put_identity(&mut body, &self.identity);
         body.put_u64_le(self.number.get());
         body.put_u64_le(self.bytes);
         body.put_u64_le(self.first.get());
@@ -91,37 +89,13 @@ impl SegmentHeader {
         if self.identity != expected.identity {
             return Err(Problem::SegmentHeader("it belongs to another log"));
         }
-        let fields = [
-            (
-                "the segment's number",
-                expected.number.get(),
-                self.number.get(),
-            ),
-            ("the segment's length", expected.bytes, self.bytes),
-            ("the first lsn", expected.first.get(), self.first.get()),
-            (
-                "the end of the log before",
-                expected.before.lsn.get(),
-                self.before.lsn.get(),
-            ),
-            (
-                "the chain of the log before",
-                expected.before.chain.into(),
-                self.before.chain.into(),
-            ),
-            ("the number of groups before", expected.groups, self.groups),
-        ];
-        let wrong = fields
-            .into_iter()
-            .find(|(_, expected, found)| expected != found);
-        match wrong {
-            None => Ok(()),
-            Some((what, expected, found)) => Err(Problem::Field {
-                what,
-                expected,
-                found,
-            }),
-        }
+        let check = |what, field: fn(&Self) -> u64| check_field(what, field(expected), field(self));
+        check("the segment's number", |of| of.number.get())?;
+        check("the segment's length", |of| of.bytes)?;
+        check("the first lsn", |of| of.first.get())?;
+        check("the end of the log before", |of| of.before.lsn.get())?;
+        check("the chain of the log before", |of| of.before.chain.into())?;
+        check("the number of groups before", |of| of.groups)
     }
 
     /// The position at which the log continues with this segment after earlier ones were removed,
@@ -177,13 +151,7 @@ impl SegmentHeader {
         if version != VERSION {
             return Err(wrong("its version is not 1"));
         }
-        let mut cluster = [0; 16];
-        body.copy_to_slice(&mut cluster);
-        let identity = Identity {
-            cluster: ClusterId(cluster),
-            node: NodeId::new(body.get_u64_le()),
-            incarnation: Incarnation::new(body.get_u64_le()),
-        };
+        let identity = get_identity(&mut body);
         let (number, bytes) = (SegmentNo::new(body.get_u64_le()), body.get_u64_le());
         let first = Lsn::new(body.get_u64_le());
         let before = End {

@@ -13,11 +13,10 @@
 //! The content of the chunks belongs to `machine`, and so does the hash over them. The file names
 //! the hash, and restoring a machine from the file compares it.
 
-use super::bytes::{u32_of, u64_of, usize_of};
+use super::bytes::{crc_over, part, u32_of, u64_of, usize_of};
 use crate::ids::{ClusterId, Slot, SnapshotId};
 use alloc::vec::Vec;
 use bytes::{Buf, BufMut};
-use crc32fast::Hasher;
 
 /// The length of the header.
 pub const HEADER_BYTES: usize = 48;
@@ -128,7 +127,7 @@ impl Contents {
 
     /// The position of a chunk. `None` if there is no such chunk.
     pub fn place(&self, index: u32) -> Option<FileRange> {
-        self.places.get(usize_of(u64::from(index))).copied()
+        self.places.get(usize_of(index)).copied()
     }
 
     /// The payload of chunk `index`, from the `bytes` that were read at its position. Fails if they
@@ -197,14 +196,7 @@ impl Head {
     }
 
     fn expect(self, what: &'static str, expected: u32) -> Result<(), SnapshotProblem> {
-        if self.number == expected {
-            return Ok(());
-        }
-        Err(SnapshotProblem::Field {
-            what,
-            expected: u64::from(expected),
-            found: u64::from(self.number),
-        })
+        check_field(what, expected.into(), self.number.into())
     }
 
     fn check(self, seed: u32, payload: &[u8]) -> Result<(), SnapshotProblem> {
@@ -219,10 +211,7 @@ impl Head {
     }
 
     fn crc_with(self, seed: u32, payload: &[u8]) -> u32 {
-        let mut hasher = Hasher::new_with_initial(seed);
-        hasher.update(self.encode().get(4..).unwrap_or_default());
-        hasher.update(payload);
-        hasher.finalize()
+        crc_over(seed, &[part(&self.encode(), 4, PIECE_HEAD_BYTES), payload])
     }
 }
 
@@ -336,25 +325,22 @@ pub fn chunks_at_end(
 
 /// Checks what the last piece says about the whole file.
 fn end_is(id: SnapshotId, file_bytes: u64, mut payload: &[u8]) -> Result<(), SnapshotProblem> {
-    if payload.len() != DONE_BYTES {
+    check_end_bytes(u64_of(payload.len()))?;
+    check_field("the hash", id.hash, payload.get_u64_le())?;
+    check_field("the length of the file", file_bytes, payload.get_u64_le())
+}
+
+fn check_end_bytes(found: u64) -> Result<(), SnapshotProblem> {
+    check_field("the length of the end", u64_of(DONE_BYTES), found)
+}
+
+const fn check_field(what: &'static str, expected: u64, found: u64) -> Result<(), SnapshotProblem> {
+    if expected != found {
         return Err(SnapshotProblem::Field {
-            what: "the length of the end",
-            expected: u64_of(DONE_BYTES),
-            found: u64_of(payload.len()),
+            what,
+            expected,
+            found,
         });
-    }
-    let fields = [
-        ("the hash", id.hash, payload.get_u64_le()),
-        ("the length of the file", file_bytes, payload.get_u64_le()),
-    ];
-    for (what, expected, found) in fields {
-        if expected != found {
-            return Err(SnapshotProblem::Field {
-                what,
-                expected,
-                found,
-            });
-        }
     }
     Ok(())
 }
@@ -406,7 +392,7 @@ impl Reader {
         let wanted = match self.state {
             State::Header => HEADER_BYTES,
             State::Head => PIECE_HEAD_BYTES,
-            State::Payload(head) => usize_of(u64::from(head.len)),
+            State::Payload(head) => usize_of(head.len),
             State::End => {
                 return Err(self.damage(SnapshotProblem::Field {
                     what: "the length of the file",
@@ -514,13 +500,7 @@ impl Reader {
             CHUNK => head.expect("the chunk's number", next)?,
             DONE => {
                 head.expect("the number of chunks", next)?;
-                if usize_of(u64::from(head.len)) != DONE_BYTES {
-                    return Err(SnapshotProblem::Field {
-                        what: "the length of the end",
-                        expected: u64_of(DONE_BYTES),
-                        found: u64::from(head.len),
-                    });
-                }
+                check_end_bytes(head.len.into())?;
             }
             found => return Err(SnapshotProblem::Piece { found }),
         }

@@ -19,10 +19,12 @@
 //! back to the old version if one copy rots (rule 4).
 
 use super::Identity;
-use super::bytes::{part, u32_of, usize_of};
+use super::bytes::{
+    get_ballot, get_identity, part, put_ballot, put_check, put_identity, u32_of, usize_of,
+};
 use crate::config::Membership;
 use crate::hash::hash64;
-use crate::ids::{Ballot, Boot, ClusterId, Epoch, Incarnation, NodeId, Round, SegmentNo, Slot};
+use crate::ids::{Ballot, Boot, SegmentNo, Slot};
 use alloc::vec::Vec;
 use bytes::{Buf, BufMut, Bytes};
 use core::time::Duration;
@@ -310,13 +312,9 @@ impl Superblock {
         to.put_u32_le(u32_of(self.config.len()));
         to.put_u64_le(self.sequence);
         to.put_u64_le(self.parent);
-        to.put_slice(&self.identity.cluster.0);
-        to.put_u64_le(self.identity.node.get());
-        to.put_u64_le(self.identity.incarnation.get());
+        put_identity(&mut to, &self.identity);
         to.put_u64_le(self.boot.get());
-        to.put_u64_le(self.promised.epoch.get());
-        to.put_u64_le(self.promised.round.get());
-        to.put_u64_le(self.promised.node.get());
+        put_ballot(&mut to, self.promised);
         to.put_u64_le(self.first_segment.get());
         to.put_u64_le(self.snapshot.get());
         assert!(to.len() == HEAD_BYTES, "a superblock's head has 128 bytes");
@@ -330,10 +328,7 @@ impl Superblock {
         to.put_u16_le(u16::try_from(membership.len()).unwrap_or(u16::MAX));
         to.put_slice(&membership);
         to.resize(COPY_BYTES, 0);
-        let check = hash64(part(&to, 8, COPY_BYTES));
-        if let Some(place) = to.first_chunk_mut::<8>() {
-            *place = check.to_le_bytes();
-        }
+        put_check(&mut to);
         to
     }
 
@@ -355,26 +350,14 @@ impl Superblock {
         if version != VERSION {
             return Err(SuperblockError::Version { found: version });
         }
-        let config_bytes = usize_of(u64::from(head.get_u32_le()));
-        let (config, membership) = part(rest, 0, rest.len()).split_at(config_bytes.min(rest.len()));
-        let (sequence, parent) = (head.get_u64_le(), head.get_u64_le());
-        let mut cluster = [0; 16];
-        head.copy_to_slice(&mut cluster);
-        let identity = Identity {
-            cluster: ClusterId(cluster),
-            node: NodeId::new(head.get_u64_le()),
-            incarnation: Incarnation::new(head.get_u64_le()),
-        };
+        let config_bytes = usize_of(head.get_u32_le());
+        let (config, membership) = rest.split_at(config_bytes.min(rest.len()));
         let read = Self {
-            sequence,
-            parent,
-            identity,
+            sequence: head.get_u64_le(),
+            parent: head.get_u64_le(),
+            identity: get_identity(&mut head),
             boot: Boot::new(head.get_u64_le()),
-            promised: Ballot {
-                epoch: Epoch::new(head.get_u64_le()),
-                round: Round::new(head.get_u64_le()),
-                node: NodeId::new(head.get_u64_le()),
-            },
+            promised: get_ballot(&mut head),
             first_segment: SegmentNo::new(head.get_u64_le()),
             snapshot: Slot::new(head.get_u64_le()),
             config: Bytes::copy_from_slice(config),

@@ -1,15 +1,14 @@
 //! Gathers records into groups. One sync makes a group durable.
 
-use super::bytes::{is_zero, round_up, u32_of, u64_of, usize_of};
+use super::bytes::{crc_over, is_zero, part, round_up, u32_of, u64_of, usize_of};
 use super::index::{SlotIndex, Span};
-use super::record::{HEAD_BYTES, Head, Kind, chain_over, record_bytes};
+use super::record::{HEAD_BYTES, Head, Kind, record_bytes};
 use super::seal::{End, Seal, Sealed, Summary, ZeroRun, payload_bytes_max};
 use super::segment::{FILLER, SegmentHeader};
 use super::{ATOM_BYTES, Identity, SECTOR_BYTES, Sizes};
-use crate::entry::Entry;
-use crate::hash::hash64;
 use crate::ids::{Boot, Epoch, Lsn, RecordNo, SegmentNo, Slot};
 use crate::replica::record::Record;
+use alloc::vec;
 use alloc::vec::Vec;
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -31,9 +30,8 @@ pub struct Group {
 impl Group {
     /// The first eight bytes, and the rest. The rest is stored first.
     pub fn halves(&self) -> ([u8; 8], &[u8]) {
-        let Some((first, others)) = self.bytes.split_first_chunk::<8>() else {
-            panic!("a group has at least one sector");
-        };
+        let halves = self.bytes.split_first_chunk();
+        let (first, others) = halves.expect("a group has at least one sector");
         (*first, others)
     }
 }
@@ -86,6 +84,19 @@ impl Position {
             end,
             groups: 0,
             last: Summary::default(),
+        }
+    }
+
+    /// The header of the segment that begins at this position.
+    pub(super) const fn header(&self, identity: Identity, boot: Boot) -> SegmentHeader {
+        SegmentHeader {
+            identity,
+            number: self.segment,
+            bytes: self.segment_bytes,
+            first: self.first,
+            before: self.end,
+            groups: self.groups,
+            boot,
         }
     }
 }
@@ -224,7 +235,11 @@ impl Writer {
     }
 
     fn head_of<'r>(&self, record: &'r Record) -> (Head, &'r [u8]) {
-        let entry_bytes = |entry: &'r Entry| entry.bytes().as_ref();
+        let head = |kind, slot: &Slot| Head {
+            epoch: self.epoch,
+            slot: *slot,
+            ..Head::of(kind)
+        };
         match record {
             Record::Accepted {
                 ballot,
@@ -236,27 +251,12 @@ impl Writer {
                     epoch: ballot.epoch,
                     ballot: *ballot,
                     base: *base,
-                    slot: *slot,
-                    ..Head::of(Kind::Accepted)
+                    ..head(Kind::Accepted, slot)
                 };
-                (head, entry_bytes(entry))
+                (head, entry.bytes())
             }
-            Record::Decided { slot, entry } => {
-                let head = Head {
-                    epoch: self.epoch,
-                    slot: *slot,
-                    ..Head::of(Kind::Decided)
-                };
-                (head, entry_bytes(entry))
-            }
-            Record::DecidedHint { upto } => {
-                let head = Head {
-                    epoch: self.epoch,
-                    slot: *upto,
-                    ..Head::of(Kind::DecidedHint)
-                };
-                (head, &[])
-            }
+            Record::Decided { slot, entry } => (head(Kind::Decided, slot), entry.bytes()),
+            Record::DecidedHint { upto } => (head(Kind::DecidedHint, upto), &[]),
         }
     }
 
@@ -302,8 +302,8 @@ impl Writer {
         let heads = core::mem::take(&mut self.heads);
         let mut chain = self.at.end.chain;
         let mut bytes = if opens {
-            let header = self.segment_header().encode();
-            chain = chain_over(chain, &header);
+            let header = self.at.header(self.identity, self.boot).encode();
+            chain = crc_over(chain, &[&header]);
             if let Some(place) = bytes.get_mut(..SECTOR_BYTES) {
                 place.copy_from_slice(&header);
             }
@@ -337,18 +337,6 @@ impl Writer {
             self.at.offset = 0;
         }
         self.at.offset == 0
-    }
-
-    fn segment_header(&self) -> SegmentHeader {
-        SegmentHeader {
-            identity: self.identity,
-            number: self.at.segment,
-            bytes: self.at.segment_bytes,
-            first: self.at.first,
-            before: self.at.end,
-            groups: self.at.groups,
-            boot: self.boot,
-        }
     }
 
     fn seal_group(
@@ -422,25 +410,14 @@ impl Placing {
             ..head
         };
         let end = self.at + head.record_bytes();
-        let Some((header, payload)) = bytes
-            .get_mut(self.at..end)
-            .and_then(|record| record.split_first_chunk_mut::<HEAD_BYTES>())
-        else {
-            panic!("a gathered record lies in the group's bytes");
-        };
+        let record = bytes.get_mut(self.at..end);
+        let halves = record.and_then(|record| record.split_first_chunk_mut::<HEAD_BYTES>());
+        let (header, payload) = halves.expect("a gathered record lies in the group's bytes");
         head.chain = head.chain_after(self.chain, payload);
         *header = head.encode(self.seed);
-        let len = usize_of(u64::from(head.len));
         if !matches!(head.kind, Kind::Seal | Kind::Pad) {
-            self.sealed.push(Sealed {
-                back: head.back,
-                len: head.len,
-                kind: head.kind,
-                chain: head.chain,
-                slot: head.slot,
-                ballot: head.ballot,
-                hash: hash64(payload.get(..len).unwrap_or_default()),
-            });
+            let payload = part(payload, 0, usize_of(head.len));
+            self.sealed.push(Sealed::of(&head, payload));
         }
         self.chain = head.chain;
         self.at = end;
@@ -468,14 +445,8 @@ impl Placing {
         } else {
             gap
         };
-        self.add(bytes, Head::of(Kind::Pad), &filler(gap - HEAD_BYTES));
+        self.add(bytes, Head::of(Kind::Pad), &vec![FILLER; gap - HEAD_BYTES]);
     }
-}
-
-fn filler(len: usize) -> Bytes {
-    let mut bytes = BytesMut::with_capacity(len);
-    bytes.put_bytes(FILLER, len);
-    bytes.freeze()
 }
 
 /// The runs of atoms in `bytes` that are all zero.

@@ -1,10 +1,9 @@
 //! Reads one group, or decides why it cannot be read.
 
 use super::Verdict;
-use crate::hash::hash64;
-use crate::ids::{GroupId, Lsn, SegmentNo, Slot};
+use crate::ids::{Lsn, SegmentNo, Slot};
 use crate::wal::bytes::{is_zero, part, u64_of, written_end};
-use crate::wal::damage::{Damage, Problem};
+use crate::wal::damage::{Damage, Problem, check_field};
 use crate::wal::record::{ALIGN, Found, HEAD_BYTES, Kind, head_at, record_at};
 use crate::wal::seal::{Seal, Sealed};
 use crate::wal::{ATOM_BYTES, SECTOR_BYTES};
@@ -90,23 +89,9 @@ pub(super) fn read<'a>(segment: &Segment<'a>, start: Start) -> Result<Whole<'a>,
 }
 
 fn belongs(found: Found<'_>, back: usize) -> Result<Found<'_>, Problem> {
-    let field = |what, expected, found| Problem::Field {
-        what,
-        expected,
-        found,
-    };
-    if found.head.group != GroupId::new(0) {
-        let group = u64::from(found.head.group.get());
-        return Err(field("the replication group", 0, group));
-    }
-    let (expected, found_back) = (u64_of(back), u64::from(found.head.back));
-    if expected != found_back {
-        return Err(field(
-            "the way back to the group's start",
-            expected,
-            found_back,
-        ));
-    }
+    check_field("the replication group", 0, found.head.group.get().into())?;
+    let what = "the way back to the group's start";
+    check_field(what, u64_of(back), found.head.back.into())?;
     Ok(found)
 }
 
@@ -124,15 +109,8 @@ fn fits(
     if seal.group.start != segment.lsn(start.at) {
         return Err(Problem::Seal("it seals a group that begins elsewhere"));
     }
-    let read = records.iter().map(|(_, found)| Sealed {
-        back: found.head.back,
-        len: found.head.len,
-        kind: found.head.kind,
-        chain: found.head.chain,
-        slot: found.head.slot,
-        ballot: found.head.ballot,
-        hash: hash64(found.payload),
-    });
+    let sealed = |(_, found): &(usize, Found<'_>)| Sealed::of(&found.head, found.payload);
+    let read = records.iter().map(sealed);
     if !read.eq(seal.group.records.iter().copied()) {
         return Err(Problem::Seal("its list is not what stands before it"));
     }

@@ -3,11 +3,12 @@
 use crate::entry::{self, Entry, Start};
 use crate::hash::hash64;
 use crate::ids::{Ballot, Slot};
-use crate::replica::record::RecoveredEntry;
+use crate::replica::record::{Recovered, RecoveredEntry};
 use crate::wal::bytes::u64_of;
 use crate::wal::damage::{Damage, Problem};
 use crate::wal::index::outranks;
 use crate::wal::record::{Found, Kind};
+use crate::wal::superblock::Superblock;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -22,27 +23,25 @@ struct Winner {
 
 /// The record that counts for each slot above the last hint. Lower slots stay in the log or in the
 /// snapshot.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Winners {
     decided: Slot,
     open: BTreeMap<Slot, Winner>,
+    /// The latest leader whose `LeaderStart` is in the log, decided or not.
     started: Start,
+    /// The highest ballot of all accepts, decided or not. It is also the ballot of the last accept,
+    /// since none is accepted below the promise.
     followed: Option<Ballot>,
+    /// The size of the entries above the snapshot, in bytes.
     bytes: u64,
 }
 
 impl Winners {
     /// Starts above `floor`. Every slot up to there is decided, because a snapshot covers it.
-    pub(super) const fn above(floor: Slot) -> Self {
+    pub(super) fn above(floor: Slot) -> Self {
         Self {
             decided: floor,
-            open: BTreeMap::new(),
-            started: Start {
-                ballot: Ballot::ZERO,
-                slot: Slot::new(0),
-            },
-            followed: None,
-            bytes: 0,
+            ..Self::default()
         }
     }
 
@@ -107,24 +106,8 @@ impl Winners {
         Ok(())
     }
 
-    /// The latest leader whose `LeaderStart` is in the log, decided or not.
-    pub(super) const fn started(&self) -> Start {
-        self.started
-    }
-
-    /// The highest ballot of all accepts, decided or not. It is also the ballot of the last accept,
-    /// since none is accepted below the promise.
-    pub(super) const fn followed(&self) -> Option<Ballot> {
-        self.followed
-    }
-
-    /// The size of the entries above the snapshot, in bytes.
-    pub(super) const fn bytes(&self) -> u64 {
-        self.bytes
-    }
-
-    /// The slot up to which everything is decided, and the accepted entries above it.
-    pub(super) fn finish(self) -> Result<(Slot, Vec<RecoveredEntry>), Damage> {
+    /// What the log and its superblock remember.
+    pub(super) fn finish(self, superblock: &Superblock) -> Result<Recovered, Damage> {
         let mut accepted = Vec::with_capacity(self.open.len());
         for (slot, winner) in self.open {
             let entry = Entry::parse(winner.payload).map_err(|error| Damage {
@@ -137,6 +120,15 @@ impl Winners {
                 entry,
             });
         }
-        Ok((self.decided, accepted))
+        Ok(Recovered {
+            boot: superblock.boot,
+            promised: superblock.promised,
+            membership: superblock.membership.clone(),
+            decided: self.decided,
+            accepted,
+            started: self.started,
+            followed: self.followed,
+            bytes: self.bytes,
+        })
     }
 }

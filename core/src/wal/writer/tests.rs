@@ -1,6 +1,8 @@
 //! Groups are whole sectors at the right offset, and describe their content.
 
 use super::*;
+use crate::entry::Entry;
+use crate::hash::hash64;
 use crate::wal::testing::{Log, SIZES, accepted, entry, hex, writer};
 
 #[test]
