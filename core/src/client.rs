@@ -40,10 +40,10 @@ mod unsettled;
 use holds::Hold;
 use link::Link;
 use pending::{Kind, Pending};
-
-pub use link::CONNECT_PATIENCE;
 use session::Session;
 use unsettled::Unsettled;
+
+pub use link::CONNECT_PATIENCE;
 
 /// The most calls that may wait for their answers. More are refused.
 pub const CALLS_MAX: usize = 2048;
@@ -335,6 +335,10 @@ pub enum Failed {
 #[derive(Debug)]
 pub struct Client {
     settings: Settings,
+    /// The time of the current step.
+    now: HostTime,
+    /// The caller's list of outputs during a step. Empty between steps.
+    out: Vec<Output>,
     rng: Rng,
     /// The first half of every request id, which makes the ids unique to this client.
     ids: u64,
@@ -375,6 +379,8 @@ impl Client {
         let first = rng.below(u64::try_from(settings.servers).unwrap_or(1));
         let link = Link::new(usize::try_from(first).unwrap_or(0), now);
         Self {
+            now,
+            out: Vec::new(),
             ids: rng.next(),
             rng,
             next_id: 1,
@@ -399,19 +405,26 @@ impl Client {
 
     /// Handles one event. It cannot fail and never blocks. `now` must never go back.
     pub fn step(&mut self, now: HostTime, input: Input, out: &mut Vec<Output>) {
+        self.now = now;
+        core::mem::swap(&mut self.out, out);
+        self.handle(input);
+        core::mem::swap(&mut self.out, out);
+    }
+
+    fn handle(&mut self, input: Input) {
         match input {
             Input::Tick => {}
-            Input::Flush => self.flush(out),
-            Input::Call { call, want } => self.call(now, call, want, out),
-            Input::Abandon { call } => self.abandon(now, call),
-            Input::Check { fence } => self.check(now, fence),
+            Input::Flush => self.flush(),
+            Input::Call { call, want } => self.call(call, want),
+            Input::Abandon { call } => self.abandon(call),
+            Input::Check { fence } => self.check(fence),
             Input::Forget { fence } => drop(self.let_go(fence)),
-            Input::NoServer => self.fail_unheard(out),
-            Input::Connected { link } => self.connected(now, link),
-            Input::Received { link, bytes } => self.received(now, link, &bytes, out),
+            Input::NoServer => self.fail_unheard(),
+            Input::Connected { link } => self.connected(link),
+            Input::Received { link, bytes } => self.received(link, &bytes),
             Input::Down { link } => {
                 if self.link.is(link) {
-                    self.link_down(now);
+                    self.link_down();
                 }
             }
         }
@@ -419,24 +432,19 @@ impl Client {
         // and makes the next.
         for _ in 0..DUE_ROUNDS_MAX {
             if core::mem::take(&mut self.may_send) {
-                self.send_all(now);
+                self.send_all();
             }
-            if now < self.wake {
+            if self.now < self.wake {
                 return;
             }
-            self.due(now, out);
+            self.due();
         }
-        assert!(self.wake > now, "what was due is done");
+        assert!(self.wake > self.now, "what was due is done");
     }
 
     /// The latest time for the next `step`, with `Tick` if nothing else happens.
     pub const fn wake_at(&self) -> HostTime {
         self.wake
-    }
-
-    /// The number of calls that wait for their answers.
-    pub fn calls(&self) -> usize {
-        self.calls.len()
     }
 
     /// Whether no background work is left: claims that were given up, releases, and a session that
@@ -473,27 +481,27 @@ impl Client {
         self.config = heard.filter(|heard| !is_old(heard)).or(self.config);
     }
 
-    fn flush(&mut self, out: &mut Vec<Output>) {
+    fn flush(&mut self) {
         if !self.outgoing.is_empty() {
             let (link, bytes) = (self.link.id(), self.outgoing.split().freeze());
-            out.push(Output::Send { link, bytes });
+            self.out.push(Output::Send { link, bytes });
         }
     }
 
-    fn received(&mut self, now: HostTime, link: LinkId, bytes: &[u8], out: &mut Vec<Output>) {
+    fn received(&mut self, link: LinkId, bytes: &[u8]) {
         if !self.link.is(link) {
             return;
         }
-        self.link.heard(now);
+        self.link.heard(self.now);
         self.incoming.extend_from_slice(bytes);
         loop {
             match self.caller.read(&mut self.incoming) {
                 Ok(Some(heard)) => {
                     self.learn_config();
-                    self.heard(now, heard.id, heard.word, out);
+                    self.heard(heard.id, heard.word);
                 }
                 Ok(None) => return,
-                Err(error) => self.garbled(now, error, out),
+                Err(error) => self.garbled(error),
             }
             if !self.link.is(link) {
                 return; // the answer ended the connection
@@ -502,12 +510,12 @@ impl Client {
     }
 
     /// Does what is due, and computes when the next thing is.
-    fn due(&mut self, now: HostTime, out: &mut Vec<Output>) {
+    fn due(&mut self) {
         self.wake = HostTime::MAX;
-        self.link_due(now, out);
-        self.session_due(now);
-        self.holds_due(now, out);
-        self.calls_due(now, out);
+        self.link_due();
+        self.session_due();
+        self.holds_due();
+        self.calls_due();
     }
 
     fn wake_by(&mut self, when: HostTime) {

@@ -17,26 +17,20 @@ use core::time::Duration;
 
 impl Client {
     /// Handles an answer of a server.
-    pub(super) fn heard(
-        &mut self,
-        now: HostTime,
-        id: RequestId,
-        word: ServerMessage,
-        out: &mut Vec<Output>,
-    ) {
+    pub(super) fn heard(&mut self, id: RequestId, word: ServerMessage) {
         if let ServerMessage::Hello { cluster, .. } = &word {
             let meant = self.settings.cluster.unwrap_or(*cluster);
             return match meant == *cluster {
-                true => self.greeted(now),
-                false => self.drop_link(now, out),
+                true => self.greeted(),
+                false => self.drop_link(),
             };
         }
         if word == ServerMessage::Pong
             && let Some(sent) = self.link.answered(id)
         {
-            return self.session_is_near(now, sent, out);
+            return self.session_is_near(sent);
         }
-        if self.waits(now, id, &word) {
+        if self.waits(id, &word) {
             return;
         }
         let Some(pending) = self.pending.remove(&id) else {
@@ -44,23 +38,23 @@ impl Client {
         };
         let seq = pending.seq();
         if let ServerMessage::Rejected(no) = word {
-            self.rejected(now, id, pending, no, out);
+            self.rejected(id, pending, no);
             self.settled(id, seq);
         } else {
             if proves_quorum(&word) {
                 self.quorum_serves();
             }
             self.settled(id, seq);
-            self.accepted(now, id, &pending, word, out);
+            self.accepted(id, &pending, word);
         }
     }
 
     /// Handles an answer that cannot be decoded. A later version may answer a question in a form
     /// that this one does not know. Then only that question fails. Otherwise the client drops the
     /// connection.
-    pub(super) fn garbled(&mut self, now: HostTime, error: AnswerError, out: &mut Vec<Output>) {
+    pub(super) fn garbled(&mut self, error: AnswerError) {
         let AnswerError::Answer { id, .. } = error else {
-            return self.drop_link(now, out);
+            return self.drop_link();
         };
         let can_be_missed = match self.pending.get(&id) {
             Some(pending) => match pending.kind {
@@ -71,7 +65,7 @@ impl Client {
             None => id != RequestId::default(),
         };
         if !can_be_missed {
-            return self.drop_link(now, out);
+            return self.drop_link();
         }
         let Some(pending) = self.pending.remove(&id) else {
             return; // it answers a request that was given up
@@ -86,12 +80,12 @@ impl Client {
             slot: None,
         };
         self.settled(id, pending.seq());
-        self.finish(pending.kind, Err(Failed::Rejected(no)), out);
+        self.finish(pending.kind, Err(Failed::Rejected(no)));
     }
 
     /// Notes that a claim waits, and returns whether the answer says so. The final answer follows
     /// later.
-    fn waits(&mut self, now: HostTime, id: RequestId, word: &ServerMessage) -> bool {
+    fn waits(&mut self, id: RequestId, word: &ServerMessage) -> bool {
         let ServerMessage::Decided {
             answer: Answer::Queued { ticket, .. } | Answer::Offered { ticket },
             ..
@@ -105,36 +99,23 @@ impl Client {
             let first = pending.ticket.replace(ticket).is_none();
             if first && pending.kind == Kind::Quiet {
                 let is_of_session = pending.seq().is_some();
-                self.leave_line(now, ticket, is_of_session);
+                self.leave_line(ticket, is_of_session);
             }
         }
         true
     }
 
     /// Releases a grant whose caller has given up the call.
-    fn granted_to_nobody(
-        &mut self,
-        now: HostTime,
-        ask: &Ask,
-        (grant, token): (&Grant, Token),
-        out: &mut Vec<Output>,
-    ) {
+    fn granted_to_nobody(&mut self, ask: &Ask, (grant, token): (&Grant, Token)) {
         // A caller that gave up a conversion holds neither the old nor the new grant.
         if let Ask::Convert(convert) = ask {
-            drop(self.lose(convert.fence, Loss::Converted, out));
+            drop(self.lose(convert.fence, Loss::Converted));
         }
-        self.release_quietly(now, Proof::of(grant, token), grant.entered > 0);
+        self.release_quietly(Proof::of(grant, token), grant.entered > 0);
     }
 
-    fn accepted(
-        &mut self,
-        now: HostTime,
-        id: RequestId,
-        pending: &Pending,
-        word: ServerMessage,
-        out: &mut Vec<Output>,
-    ) {
-        let sent = pending.first_sent.unwrap_or(now);
+    fn accepted(&mut self, id: RequestId, pending: &Pending, word: ServerMessage) {
+        let sent = pending.first_sent.unwrap_or(self.now);
         if let Ask::Convert(convert) = &pending.ask {
             self.no_more_converting(convert.fence, id);
         }
@@ -142,29 +123,29 @@ impl Client {
             belongings, tokens, ..
         } = &word
         {
-            self.regained(now, sent, (belongings, tokens));
+            self.regained(sent, (belongings, tokens));
         }
         if let ServerMessage::Resumed { .. } = word {
-            return self.session_resumed(now);
+            return self.session_resumed();
         }
         if let (Kind::Renewal(fence), ServerMessage::Verdict { verdict, .. }) =
             (pending.kind, &word)
         {
             if self.no_more_renewing(fence, id) {
-                self.left(now, sent, verdict, out);
+                self.left(sent, verdict);
             }
             return;
         }
         let ServerMessage::Decided { answer, token, .. } = &word else {
-            return self.finish(pending.kind, Ok(word), out);
+            return self.finish(pending.kind, Ok(word));
         };
         match (answer, *token) {
             (Answer::SessionOpened { session, ttl_ms }, Some(secret)) => {
-                self.session_opened(now, sent, (*session, secret), *ttl_ms);
+                self.session_opened(sent, (*session, secret), *ttl_ms);
             }
             (Answer::KeptAlive { ttl_ms, taken, .. }, _) => {
                 self.session.keeping = None;
-                self.session_kept(now, sent, (*ttl_ms, taken), out);
+                self.session_kept(sent, (*ttl_ms, taken));
             }
             (
                 Answer::Renewed {
@@ -175,44 +156,38 @@ impl Client {
                 _,
             ) => {
                 let (fence, terms) = (*fence, (*ttl_ms, *revoked_ms));
-                self.finish(pending.kind, Ok(word), out);
+                self.finish(pending.kind, Ok(word));
                 if self.no_more_renewing(fence, id) {
-                    self.renewed(now, sent, fence, terms, out);
+                    self.renewed(sent, fence, terms);
                 }
             }
             (Answer::Granted(grant), Some(token)) => match pending.kind {
                 Kind::Call(_) if pending.terms.by_proof => {
-                    self.finish(pending.kind, Ok(word), out);
+                    self.finish(pending.kind, Ok(word));
                 }
                 Kind::Call(call) => {
                     let grant = grant.clone();
                     if let Ask::Convert(convert) = &pending.ask {
                         let of = (convert.fence, call);
-                        return self.converted(now, of, (&grant, token), word, out);
+                        return self.converted(of, (&grant, token), word);
                     }
                     let (call, grant) = ((call, pending.terms.renew), (&grant, token));
-                    self.granted(now, sent, call, grant, word, out);
+                    self.granted(sent, call, grant, word);
                 }
                 Kind::Quiet | Kind::Open | Kind::Resume | Kind::KeepAlive | Kind::Renewal(_) => {
-                    self.granted_to_nobody(now, &pending.ask, (grant, token), out);
+                    self.granted_to_nobody(&pending.ask, (grant, token));
                 }
             },
             (Answer::SessionClosed { session }, _) => {
-                self.session_closed(now, *session, out);
-                self.finish(pending.kind, Ok(word), out);
+                self.session_closed(*session);
+                self.finish(pending.kind, Ok(word));
             }
-            _ => self.finish(pending.kind, Ok(word), out),
+            _ => self.finish(pending.kind, Ok(word)),
         }
     }
 
-    fn rejected(
-        &mut self,
-        now: HostTime,
-        id: RequestId,
-        mut pending: Pending,
-        mut no: Rejection,
-        out: &mut Vec<Output>,
-    ) {
+    fn rejected(&mut self, id: RequestId, mut pending: Pending, mut no: Rejection) {
+        let now = self.now;
         let code = no.code;
         let later = is_for_now(code);
         // A refusal about an earlier session says nothing about the current one.
@@ -225,25 +200,25 @@ impl Client {
             Kind::KeepAlive => {
                 self.session.keeping = None;
                 match gone {
-                    true => self.session_gone(now, loss, out),
-                    false => self.session_not_kept(now),
+                    true => self.session_gone(loss),
+                    false => self.session_not_kept(),
                 }
             }
             Kind::Resume if later => self.rejoin_at(now.plus(Duration::from_millis(50))),
             // The session's grants live until its ttl ends, and an operator may restore the user's
             // rights.
             Kind::Resume if is_of_rights(code) => self.rejoin_at(now.plus(Duration::from_secs(1))),
-            Kind::Resume => self.session_gone(now, loss, out),
+            Kind::Resume => self.session_gone(loss),
             Kind::Renewal(fence) => {
                 let later = later || is_of_rights(code);
                 let counts = self.no_more_renewing(fence, id);
                 match later || self.is_being_converted(fence) {
-                    true => self.not_renewed(now, fence),
-                    false if counts => drop(self.lose(fence, Loss::Refused, out)),
+                    true => self.not_renewed(fence),
+                    false if counts => drop(self.lose(fence, Loss::Refused)),
                     false => {}
                 }
             }
-            Kind::Open if !later => self.session_refused(now, &no, out),
+            Kind::Open if !later => self.session_refused(&no),
             Kind::Open | Kind::Call(_) | Kind::Quiet if later => {
                 pending.put_off(no);
                 let delay = self.backoff(pending.tries);
@@ -258,25 +233,25 @@ impl Client {
                 }
                 match pending.terms.aside.take() {
                     Some(hold) if pending.kind != Kind::Quiet && !in_doubt => {
-                        self.take_back(now, *hold, out);
+                        self.take_back(*hold);
                     }
-                    aside => self.give_up_aside(now, aside),
+                    aside => self.give_up_aside(aside),
                 }
-                self.refused(&pending.ask, id, code, out);
+                self.refused(&pending.ask, id, code);
                 let failed = match gone {
                     true => Failed::SessionLost,
                     false => Failed::Rejected(no),
                 };
-                self.finish(pending.kind, Err(failed), out);
+                self.finish(pending.kind, Err(failed));
                 if gone {
-                    self.session_gone(now, loss, out);
+                    self.session_gone(loss);
                 }
             }
         }
         if is_service_gone(code) {
-            self.drop_link(now, out);
+            self.drop_link();
         } else if is_full(code) {
-            self.refused_as_full(now, out);
+            self.refused_as_full();
         } else if is_log_asked {
             self.quorum_serves();
         }
@@ -285,10 +260,10 @@ impl Client {
     /// Handles what a refusal means for the grant or session of the request. A refused renewal
     /// means that the grant is lost, unless a conversion may have replaced it. A refused conversion
     /// leaves the grant as it was, if it was held. A session stays open if closing it was refused.
-    fn refused(&mut self, ask: &Ask, id: RequestId, code: u16, out: &mut Vec<Output>) {
+    fn refused(&mut self, ask: &Ask, id: RequestId, code: u16) {
         let mut over = None;
         if let Ask::CloseSession { .. } = ask {
-            self.session.keep_open();
+            self.session.set_closing(false);
         }
         if let Ask::Renew { proof, .. } = ask {
             let counts = self.no_more_renewing(proof.fence, id);
@@ -305,30 +280,20 @@ impl Client {
             over = is_over.then_some(convert.fence);
         }
         if let Some(fence) = over {
-            drop(self.lose(fence, Loss::Refused, out));
+            drop(self.lose(fence, Loss::Refused));
         }
     }
 
-    pub(super) fn finish(
-        &mut self,
-        kind: Kind,
-        result: Result<ServerMessage, Failed>,
-        out: &mut Vec<Output>,
-    ) {
+    pub(super) fn finish(&mut self, kind: Kind, result: Result<ServerMessage, Failed>) {
         if let Kind::Call(call) = kind {
-            self.answer(call, result, out);
+            self.answer(call, result);
         }
     }
 
     /// Ends a call with its result, once.
-    pub(super) fn answer(
-        &mut self,
-        call: CallId,
-        result: Result<ServerMessage, Failed>,
-        out: &mut Vec<Output>,
-    ) {
+    pub(super) fn answer(&mut self, call: CallId, result: Result<ServerMessage, Failed>) {
         if self.calls.remove(&call).is_some() {
-            out.push(Output::Answer { call, result });
+            self.out.push(Output::Answer { call, result });
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::link::Phase;
 use super::pending::{Kind, Pending, Terms};
 use super::{CALLS_MAX, CallId, Client, Failed, HOLDS_MAX, Hold, Loss, Output, PENDING_MAX, Want};
-use crate::ids::{Fence, RequestId, TicketId};
+use crate::ids::{RequestId, TicketId};
 use crate::limits::{
     HOLDER_BYTES_MAX, KEY_BYTES_MAX, LOCK_DELAY_MS_MAX, PRIORITY_MAX, REASON_BYTES_MAX,
     VALUE_BYTES_MAX,
@@ -20,75 +20,63 @@ use core::time::Duration;
 
 impl Client {
     /// Starts a call of the caller.
-    pub(super) fn call(&mut self, now: HostTime, call: CallId, want: Want, out: &mut Vec<Output>) {
+    pub(super) fn call(&mut self, call: CallId, want: Want) {
         assert!(!self.calls.contains_key(&call), "a call id is used once");
+        if let Err(failed) = self.start(call, want) {
+            let result = Err(failed);
+            self.out.push(Output::Answer { call, result });
+        }
+    }
+
+    fn start(&mut self, call: CallId, want: Want) -> Result<(), Failed> {
         if self.has_no_room_for(&want) {
-            let result = Err(Failed::Busy);
-            return out.push(Output::Answer { call, result });
+            return Err(Failed::Busy);
         }
         if let Some(what) = out_of_bounds(&want) {
-            let result = Err(Failed::Invalid(what));
-            return out.push(Output::Answer { call, result });
+            return Err(Failed::Invalid(what));
         }
         let mut terms = Terms {
             counts: matches!(&want, Want::Ask(ask) if must_count(ask)),
             ..Terms::default()
         };
-        match self.ask_for(now, want, &mut terms, out) {
-            Ok(ask) => {
-                let give_up = now.plus(self.settings.patience);
-                let mut pending = Pending::new(Kind::Call(call), ask, give_up);
-                pending.terms = terms;
-                let id = self.new_id();
-                self.note_conversion(&pending.ask, id);
-                self.calls.insert(call, id);
-                self.wake_by(pending.give_up);
-                let claims = matches!(pending.ask, Ask::Acquire(_));
-                self.pending.insert(id, pending);
-                if claims {
-                    self.reopen(now);
-                }
-                self.send(now, id);
-            }
-            Err(failed) => out.push(Output::Answer {
-                call,
-                result: Err(failed),
-            }),
+        let ask = self.ask_for(want, &mut terms)?;
+        let give_up = self.now.plus(self.settings.patience);
+        let mut pending = Pending::new(Kind::Call(call), ask, give_up);
+        pending.terms = terms;
+        let id = self.new_id();
+        self.note_conversion(&pending.ask, id);
+        self.calls.insert(call, id);
+        self.wake_by(give_up);
+        let claims = matches!(pending.ask, Ask::Acquire(_));
+        self.pending.insert(id, pending);
+        if claims {
+            self.reopen();
         }
+        self.send(id);
+        Ok(())
     }
 
     /// Whether there is no room for another call. A client can always release what it holds,
     /// because there are no more such calls than grants.
     fn has_no_room_for(&self, want: &Want) -> bool {
+        let is_full = self.calls.len() >= CALLS_MAX;
         match want {
             Want::CloseSession => false,
             Want::Release { fence }
             | Want::Ask(Ask::Release {
                 proof: Proof { fence, .. },
                 ..
-            }) => !self.holds.contains_key(fence) && self.has_calls_enough(),
+            }) => !self.holds.contains_key(fence) && is_full,
             Want::Acquire { .. } => {
-                self.has_calls_enough()
-                    || self.holds.len() >= HOLDS_MAX
-                    || self.pending.len() >= PENDING_MAX
+                is_full || self.holds.len() >= HOLDS_MAX || self.pending.len() >= PENDING_MAX
             }
-            Want::Convert { .. } | Want::Ask(_) => self.has_calls_enough(),
+            Want::Convert { .. } | Want::Ask(_) => is_full,
         }
-    }
-
-    fn has_calls_enough(&self) -> bool {
-        self.calls.len() >= CALLS_MAX
     }
 
     /// The request to send for a call. The client stops relying on a grant that the request
     /// releases.
-    fn ask_for(
-        &mut self,
-        now: HostTime,
-        want: Want,
-        terms: &mut Terms,
-        out: &mut Vec<Output>,
-    ) -> Result<Ask, Failed> {
+    fn ask_for(&mut self, want: Want, terms: &mut Terms) -> Result<Ask, Failed> {
         match want {
             Want::Acquire { acquire, renew } => {
                 terms.renew = renew;
@@ -106,18 +94,19 @@ impl Client {
                 wait_ms,
             } => {
                 terms.wait = Duration::from_millis(wait_ms);
-                self.conversion(fence, parts, wait_ms)
+                let proof = self.proof_to_convert(fence, &parts)?;
+                Ok(Ask::Convert(proof.convert(parts, wait_ms)))
             }
-            Want::CloseSession => self.close(out),
+            Want::CloseSession => self.close(),
             Want::Ask(ask) => {
-                self.note_effect(now, &ask, terms)?;
+                self.note_effect(&ask, terms)?;
                 Ok(ask)
             }
         }
     }
 
     /// Prepares for the effect that a request has on a grant, if that is one of this client.
-    fn note_effect(&mut self, now: HostTime, ask: &Ask, terms: &mut Terms) -> Result<(), Failed> {
+    fn note_effect(&mut self, ask: &Ask, terms: &mut Terms) -> Result<(), Failed> {
         if let Ask::Release { proof, all: false } = ask {
             terms.counts = self.counts(proof.fence);
             self.let_go(proof.fence);
@@ -126,7 +115,7 @@ impl Client {
         } else if let Ask::Transfer { proof, .. } = ask {
             terms.aside = self.put_aside(proof.fence).map(Box::new);
         } else if let Ask::Renew { proof, ttl_ms } = ask {
-            self.shorten(now, proof.fence, *ttl_ms);
+            self.shorten(proof.fence, *ttl_ms);
         } else if let Ask::Convert(convert) = ask {
             if self.holds.contains_key(&convert.fence) {
                 let what = "a grant of this client is converted by its guard";
@@ -140,11 +129,6 @@ impl Client {
         Ok(())
     }
 
-    fn conversion(&self, fence: Fence, parts: Parts, wait_ms: u64) -> Result<Ask, Failed> {
-        let proof = self.proof_to_convert(fence, &parts)?;
-        Ok(Ask::Convert(proof.convert(parts, wait_ms)))
-    }
-
     fn note_conversion(&mut self, ask: &Ask, id: RequestId) {
         if let Ask::Convert(convert) = ask
             && let Some(hold) = self.holds.get_mut(&convert.fence)
@@ -153,34 +137,34 @@ impl Client {
         }
     }
 
-    fn close(&mut self, out: &mut Vec<Output>) -> Result<Ask, Failed> {
+    fn close(&mut self) -> Result<Ask, Failed> {
         let session = self.session.id().ok_or(Failed::SessionLost)?;
-        self.session.close();
-        self.lose_session(session, Loss::Session, out);
+        self.session.set_closing(true);
+        self.lose_session(session, Loss::Session);
         Ok(Ask::CloseSession { session })
     }
 
     /// Gives up a call, because the caller no longer wants its result.
-    pub(super) fn abandon(&mut self, now: HostTime, call: CallId) {
+    pub(super) fn abandon(&mut self, call: CallId) {
         let Some(id) = self.calls.remove(&call) else {
             return;
         };
-        self.release_handed(now, call);
-        self.quieten(now, id);
+        self.release_handed(call);
+        self.quieten(id);
     }
 
     /// Lets a request continue without a caller. A release is still sent. A claim that a server may
     /// have received leaves its queue. The client repeats the claim until it knows the outcome, and
     /// releases what it got.
-    fn quieten(&mut self, now: HostTime, id: RequestId) {
-        let give_up = now.plus(self.settings.patience);
+    fn quieten(&mut self, id: RequestId) {
+        let give_up = self.now.plus(self.settings.patience);
         let Some(pending) = self.pending.get_mut(&id) else {
             return;
         };
         if !pending.gives_back() && !pending.may_be_done() {
             let aside = pending.terms.aside.take();
             self.drop_pending(id);
-            return self.give_up_aside(now, aside);
+            return self.give_up_aside(aside);
         }
         pending.kind = Kind::Quiet;
         pending.give_up = give_up;
@@ -198,24 +182,24 @@ impl Client {
         }
         if let Some(ticket) = pending.ticket {
             let is_of_session = pending.seq().is_some();
-            self.leave_line(now, ticket, is_of_session);
+            self.leave_line(ticket, is_of_session);
         }
     }
 
     /// Cancels a waiting claim that no caller wants any more. Only a session itself can cancel its
     /// claims.
-    pub(super) fn leave_line(&mut self, now: HostTime, ticket: TicketId, is_of_session: bool) {
-        self.attempt_counted(now, Kind::Quiet, Ask::Cancel { ticket }, is_of_session);
+    pub(super) fn leave_line(&mut self, ticket: TicketId, is_of_session: bool) {
+        self.attempt_counted(Kind::Quiet, Ask::Cancel { ticket }, is_of_session);
     }
 
     /// Sends a request of the client itself, under a new id.
-    pub(super) fn attempt(&mut self, now: HostTime, kind: Kind, ask: Ask) {
-        self.attempt_counted(now, kind, ask, false);
+    pub(super) fn attempt(&mut self, kind: Kind, ask: Ask) {
+        self.attempt_counted(kind, ask, false);
     }
 
     /// Like [`Self::attempt`]. `counts` tells that a retry must be recognized, because the request
     /// must not be done twice.
-    pub(super) fn attempt_counted(&mut self, now: HostTime, kind: Kind, ask: Ask, counts: bool) {
+    pub(super) fn attempt_counted(&mut self, kind: Kind, ask: Ask, counts: bool) {
         let id = self.new_id();
         if kind == Kind::KeepAlive {
             self.session.keeping = Some(id);
@@ -230,14 +214,14 @@ impl Client {
             // With another id it could open a second session besides one whose answer was lost.
             Kind::Quiet | Kind::Open => HostTime::MAX,
             Kind::Call(_) | Kind::Resume | Kind::KeepAlive | Kind::Renewal(_) => {
-                now.plus(patience.min(self.settings.patience))
+                self.now.plus(patience.min(self.settings.patience))
             }
         };
         let mut pending = Pending::new(kind, ask, give_up);
         pending.terms.counts = counts;
         self.pending.insert(id, pending);
         self.wake_by(give_up);
-        self.send(now, id);
+        self.send(id);
     }
 
     /// Releases the grant of these locks at the time `at`. No caller waits for the answer.
@@ -252,7 +236,7 @@ impl Client {
     }
 
     /// Sends all requests that were not sent on this connection, in order.
-    pub(super) fn send_all(&mut self, now: HostTime) {
+    pub(super) fn send_all(&mut self) {
         let unsent = self
             .pending
             .iter()
@@ -260,7 +244,7 @@ impl Client {
         let unsent: Vec<RequestId> = unsent.map(|(id, _)| *id).collect();
         for id in unsent {
             let id = self.renumbered(id);
-            self.send(now, id);
+            self.send(id);
         }
     }
 
@@ -290,7 +274,7 @@ impl Client {
     }
 
     /// Sends a request, if it is due and the connection is ready for it.
-    pub(super) fn send(&mut self, now: HostTime, id: RequestId) {
+    pub(super) fn send(&mut self, id: RequestId) {
         let Some(pending) = self.pending.get(&id) else {
             return;
         };
@@ -300,7 +284,7 @@ impl Client {
             Phase::Joining => joins,
             Phase::Down(_) | Phase::Connecting(_) | Phase::Greeting(_) => false,
         };
-        let is_due = pending.again_at.is_none_or(|at| at <= now);
+        let is_due = pending.again_at.is_none_or(|at| at <= self.now);
         if !may || pending.sent.is_some() || !is_due {
             return;
         }
@@ -327,11 +311,11 @@ impl Client {
         };
         pending.client = Some(client);
         if pending.first_sent.is_none() {
-            pending.first_sent = Some(now);
+            pending.first_sent = Some(self.now);
             let wait = core::mem::take(&mut pending.terms.wait);
             pending.give_up = pending.give_up.plus(wait);
         }
-        pending.sent = Some(now);
+        pending.sent = Some(self.now);
         pending.again_at = None;
         let late_at = pending.late_at(self.settings.share());
         self.caller
@@ -353,43 +337,43 @@ impl Client {
     }
 
     /// Ends all claims that a caller waits for.
-    pub(super) fn fail_claims(&mut self, no: &Rejection, out: &mut Vec<Output>) {
+    pub(super) fn fail_claims(&mut self, no: &Rejection) {
         let claims = self.pending.extract_if(.., |_, pending| is_wanted(pending));
         let kinds: Vec<Kind> = claims.map(|(_, pending)| pending.kind).collect();
         for kind in kinds {
-            self.finish(kind, Err(Failed::Rejected(no.clone())), out);
+            self.finish(kind, Err(Failed::Rejected(no.clone())));
         }
     }
 
     /// Ends the calls that no server has received.
-    pub(super) fn fail_unheard(&mut self, out: &mut Vec<Output>) {
+    pub(super) fn fail_unheard(&mut self) {
         let is_unheard = |of: &Pending| matches!(of.kind, Kind::Call(_)) && !of.may_be_done();
         let unheard = self.pending.iter().filter(|(_, of)| is_unheard(of));
         let unheard: Vec<(RequestId, Kind)> = unheard.map(|(id, of)| (*id, of.kind)).collect();
         for (id, kind) in unheard {
-            self.finish(kind, Err(Failed::TimedOut { sent: false }), out);
+            self.finish(kind, Err(Failed::TimedOut { sent: false }));
             self.drop_pending(id);
         }
     }
 
-    pub(super) fn calls_due(&mut self, now: HostTime, out: &mut Vec<Output>) {
+    pub(super) fn calls_due(&mut self) {
         let (mut over, mut again) = (Vec::new(), Vec::new());
         let mut wake = HostTime::MAX;
         let mut is_silent = false;
         let share = self.settings.share();
         for (id, pending) in &self.pending {
-            if now >= pending.give_up {
+            if self.now >= pending.give_up {
                 over.push(*id);
                 continue;
             }
             wake = wake.min(pending.give_up);
             match pending.again_at {
-                Some(at) if now >= at => again.push(*id),
+                Some(at) if self.now >= at => again.push(*id),
                 Some(at) => wake = wake.min(at),
                 None => {}
             }
             match pending.late_at(share) {
-                Some(at) if now >= at => is_silent = true,
+                Some(at) if self.now >= at => is_silent = true,
                 Some(at) => wake = wake.min(at),
                 None => {}
             }
@@ -397,45 +381,45 @@ impl Client {
         self.wake_by(wake);
         for id in again {
             let id = self.renumbered(id);
-            self.send(now, id);
+            self.send(id);
             // If the connection is not ready, the request is sent when it is.
             if let Some(pending) = self.pending.get_mut(&id) {
                 pending.again_at = None;
             }
         }
         for id in over {
-            self.give_up(now, id, out);
+            self.give_up(id);
         }
         if is_silent {
-            self.drop_link(now, out); // it answers pings, but not this request
+            self.drop_link(); // it answers pings, but not this request
         }
     }
 
     /// Gives up a request that no server answered in time.
-    fn give_up(&mut self, now: HostTime, id: RequestId, out: &mut Vec<Output>) {
+    fn give_up(&mut self, id: RequestId) {
         let Some(pending) = self.pending.get_mut(&id) else {
             return;
         };
         let (kind, may_be_done) = (pending.kind, pending.may_be_done());
         let goes_on = pending.gives_back() || pending.is_claim() && may_be_done;
         match pending.terms.aside.take() {
-            Some(hold) if !may_be_done => self.take_back(now, *hold, out),
-            aside => self.give_up_aside(now, aside),
+            Some(hold) if !may_be_done => self.take_back(*hold),
+            aside => self.give_up_aside(aside),
         }
         match kind {
             Kind::Call(_) => {
                 let failed = self.failure(id, goes_on || may_be_done);
-                self.finish(kind, Err(failed), out);
+                self.finish(kind, Err(failed));
                 if goes_on {
-                    return self.quieten(now, id);
+                    return self.quieten(id);
                 }
                 self.drop_pending(id);
             }
-            Kind::Quiet => self.doubt(now, id, out),
+            Kind::Quiet => self.doubt(id),
             Kind::Open | Kind::Resume | Kind::KeepAlive | Kind::Renewal(_) => {
                 // A server that answers pings but not this request is useless.
                 self.drop_pending(id);
-                self.drop_link(now, out);
+                self.drop_link();
             }
         }
     }
@@ -455,13 +439,13 @@ impl Client {
 
     /// Handles a request without a caller that has had no answer for long. For a conversion the
     /// client still wants to know the outcome, so that it can release the new grant.
-    fn doubt(&mut self, now: HostTime, id: RequestId, out: &mut Vec<Output>) {
+    fn doubt(&mut self, id: RequestId) {
         let pending = self.pending.get_mut(&id);
         let Some((fence, pending)) = pending.and_then(|of| Some((of.doubted()?, of))) else {
             return self.drop_pending(id);
         };
         pending.give_up = HostTime::MAX;
-        self.lose_converted(now, fence, out);
+        self.lose_converted(fence);
     }
 
     fn drop_pending(&mut self, id: RequestId) {
@@ -497,21 +481,13 @@ const fn must_count(ask: &Ask) -> bool {
 /// cost the connection.
 fn out_of_bounds(want: &Want) -> Option<&'static str> {
     if let Want::Acquire { acquire, .. } = want {
-        let is_over = [
-            (
-                acquire.holder.len() > HOLDER_BYTES_MAX,
-                "the holder's name is longer than 128 bytes",
-            ),
-            (
-                acquire.delay_ms > LOCK_DELAY_MS_MAX,
-                "the lock delay is longer than 60 s",
-            ),
-            (acquire.priority > PRIORITY_MAX, "the priority is above 9"),
-        ];
-        return is_over
-            .iter()
-            .find(|(is_over, _)| *is_over)
-            .map(|(_, what)| *what);
+        return if acquire.holder.len() > HOLDER_BYTES_MAX {
+            Some("the holder's name is longer than 128 bytes")
+        } else if acquire.delay_ms > LOCK_DELAY_MS_MAX {
+            Some("the lock delay is longer than 60 s")
+        } else {
+            (acquire.priority > PRIORITY_MAX).then_some("the priority is above 9")
+        };
     }
     let Want::Ask(ask) = want else {
         return None;

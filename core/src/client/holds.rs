@@ -150,13 +150,12 @@ impl Client {
     /// Handles a grant that was first asked for at `sent`.
     pub(super) fn granted(
         &mut self,
-        now: HostTime,
         sent: HostTime,
         (call, renew): (CallId, bool),
         (grant, token): (&Grant, Token),
         word: ServerMessage,
-        out: &mut Vec<Output>,
     ) {
+        let now = self.now;
         let (until, renew_at) = match grant.life {
             Life::Lease { ttl_ms } => {
                 let ttl = Duration::from_millis(ttl_ms);
@@ -180,7 +179,7 @@ impl Client {
         self.wake_by(give_up);
         let last = self.last_of(grant.fence);
         if last.is_some_and(|last| last <= now) {
-            return self.answer(call, Err(Failed::TooLate), out); // an operator took it back already
+            return self.answer(call, Err(Failed::TooLate)); // an operator took it back already
         }
         if let Some(hold) = self.holds.get_mut(&grant.fence)
             && hold.entries > 0
@@ -188,7 +187,7 @@ impl Client {
             hold.entries += 1;
             hold.delay = hold.delay.max(Duration::from_millis(grant.delay_ms));
             hold.handing.push(handing);
-            return self.hand_out(now, grant.fence, out);
+            return self.hand_out(grant.fence);
         }
         let hold = Hold {
             until,
@@ -200,7 +199,7 @@ impl Client {
             ..Hold::of(grant, token)
         };
         self.holds.insert(grant.fence, hold);
-        self.hand_out(now, grant.fence, out);
+        self.hand_out(grant.fence);
     }
 
     /// The proof for a conversion. A grant that this client does not hold is refused here, because
@@ -221,18 +220,16 @@ impl Client {
     /// Replaces a grant by the one that a conversion made of it, for the rest of its life.
     pub(super) fn converted(
         &mut self,
-        now: HostTime,
         (old, call): (Fence, CallId),
         (grant, token): (&Grant, Token),
         word: ServerMessage,
-        out: &mut Vec<Output>,
     ) {
         let Some(mut hold) = self.holds.remove(&old) else {
             // The old grant was released or lost meanwhile, so the client does not hold the new one
             // either.
             let proof = Proof::of(grant, token);
-            self.release_quietly(now, proof, grant.entered > 0);
-            return self.answer(call, Err(Failed::TooLate), out);
+            self.release_quietly(proof, grant.entered > 0);
+            return self.answer(call, Err(Failed::TooLate));
         };
         (hold.token, hold.renewing, hold.converting) = (token, None, None);
         let fence = grant.fence;
@@ -240,20 +237,21 @@ impl Client {
         let news = self.news_of(&hold);
         let news = if hold.jeopardy { News::Jeopardy } else { news };
         self.put_back(hold);
-        out.push(Output::Grant {
+        self.out.push(Output::Grant {
             fence: old,
             news: News::Lost(Loss::Converted),
         });
         // The caller relies on the grant already, as far as it may.
-        self.answer(call, Ok(word), out);
-        out.push(Output::Grant { fence, news });
-        self.wake_by(now);
+        self.answer(call, Ok(word));
+        self.out.push(Output::Grant { fence, news });
+        self.wake_by(self.now);
     }
 
     /// Answers the calls for a grant, if the client may rely on it for a while. Otherwise it renews
     /// the grant first. The ttl began at the grant, which was made at some unknown time after the
     /// first send, so little may be left after a long wait.
-    fn hand_out(&mut self, now: HostTime, fence: Fence, out: &mut Vec<Output>) {
+    fn hand_out(&mut self, fence: Fence) {
+        let now = self.now;
         let Some(hold) = self.holds.get(&fence) else {
             return;
         };
@@ -268,17 +266,15 @@ impl Client {
             return;
         };
         if !enough && hold.last.is_some_and(|last| last <= now) {
-            return self.give_up_hold(now, fence, Loss::Revoked, out);
+            return self.give_up_hold(fence, Loss::Revoked);
         }
         if !enough && hold.life == Life::Static && !hold.is_unsure {
-            return self.give_up_hold(now, fence, Loss::Time, out);
+            return self.give_up_hold(fence, Loss::Time);
         }
         if !enough {
             hold.renew_at = now;
-            if let Some(open) = &mut self.session.open
-                && hold.life == Life::Session
-            {
-                open.keep_at = now;
+            if hold.life == Life::Session {
+                self.session.keep_at(now);
             }
             return self.wake_by(now);
         }
@@ -287,9 +283,9 @@ impl Client {
         let next = jeopardy_at.min(hold.renew_at).min(end);
         for handing in core::mem::take(&mut hold.handing) {
             let (call, word) = (handing.call, handing.word);
-            self.answer(call, Ok(word), out);
+            self.answer(call, Ok(word));
         }
-        out.push(Output::Grant { fence, news });
+        self.out.push(Output::Grant { fence, news });
         self.wake_by(next);
     }
 
@@ -319,13 +315,13 @@ impl Client {
     /// Gives up a grant whose conversion has had no answer for long. The client releases it, and
     /// also the new grant once it knows of one. A lease would show at its renewal what happened.
     /// The keep-alives of a session do not.
-    pub(super) fn lose_converted(&mut self, now: HostTime, fence: Fence, out: &mut Vec<Output>) {
-        self.give_up_hold(now, fence, Loss::Converted, out);
+    pub(super) fn lose_converted(&mut self, fence: Fence) {
+        self.give_up_hold(fence, Loss::Converted);
     }
 
     /// Reports a grant as lost and releases it, because the servers may still hold it. If a caller
     /// may still work under it, the release waits for the lock delay.
-    fn give_up_hold(&mut self, now: HostTime, fence: Fence, loss: Loss, out: &mut Vec<Output>) {
+    fn give_up_hold(&mut self, fence: Fence, loss: Loss) {
         let Some(hold) = self.holds.get(&fence) else {
             return;
         };
@@ -335,16 +331,16 @@ impl Client {
         } else {
             hold.delay
         };
-        if let Some(proof) = self.lose(fence, loss, out) {
-            self.release_at(now.plus(delay), proof, &parts);
+        if let Some(proof) = self.lose(fence, loss) {
+            self.release_at(self.now.plus(delay), proof, &parts);
         }
     }
 
     /// Shortens the time of a lease as soon as a shorter ttl is requested, since the lease may then
     /// end earlier (rule 14).
-    pub(super) fn shorten(&mut self, now: HostTime, fence: Fence, ttl_ms: Option<u64>) {
+    pub(super) fn shorten(&mut self, fence: Fence, ttl_ms: Option<u64>) {
         if let (Some(hold), Some(ttl_ms)) = (self.holds.get_mut(&fence), ttl_ms) {
-            let shorter = belief::until(now, Duration::from_millis(ttl_ms));
+            let shorter = belief::until(self.now, Duration::from_millis(ttl_ms));
             hold.until = hold.until.min(shorter);
             let until = hold.until;
             self.wake_by(until);
@@ -354,34 +350,30 @@ impl Client {
     /// Handles the answer to a renewal that was sent at `sent`.
     pub(super) fn renewed(
         &mut self,
-        now: HostTime,
         sent: HostTime,
         fence: Fence,
         (ttl_ms, revoked_ms): (u64, Option<u64>),
-        out: &mut Vec<Output>,
     ) {
         let Some(hold) = self.holds.get_mut(&fence) else {
             return;
         };
         let end = |ms| belief::until(sent, Duration::from_millis(ms));
-        let renews = hold.renews;
-        hold.until = end(ttl_ms);
-        hold.last = revoked_ms.map(end);
+        (hold.until, hold.last) = (end(ttl_ms), revoked_ms.map(end));
         // If an operator revoked the lease, the answer has the remaining time instead of the ttl.
         if revoked_ms != Some(ttl_ms) {
             hold.life = Life::Lease { ttl_ms };
         }
-        if renews {
-            hold.renew_at = sent.plus(hold.ttl() / 3).max(now);
+        if hold.renews {
+            hold.renew_at = sent.plus(hold.ttl() / 3).max(self.now);
         } else {
             hold.renew_at = HostTime::MAX;
         }
-        self.hand_out(now, fence, out);
+        self.hand_out(fence);
     }
 
     /// Tries a renewal again later, because it was refused for the moment.
-    pub(super) fn not_renewed(&mut self, now: HostTime, fence: Fence) {
-        let again = now.plus(self.backoff(0));
+    pub(super) fn not_renewed(&mut self, fence: Fence) {
+        let again = self.now.plus(self.backoff(0));
         if let Some(hold) = self.holds.get_mut(&fence) {
             hold.renew_at = again;
         }
@@ -389,14 +381,13 @@ impl Client {
     }
 
     /// Extends all grants of the session after a keep-alive.
-    pub(super) fn session_extended(&mut self, now: HostTime, out: &mut Vec<Output>) {
-        let bound = |hold: &Hold| hold.life == Life::Session;
-        for fence in self.fences(bound) {
+    pub(super) fn session_extended(&mut self) {
+        for fence in self.fences(|hold| hold.life == Life::Session) {
             let last = self.last_of(fence);
             if let Some(hold) = self.holds.get_mut(&fence) {
                 hold.last = last;
             }
-            self.hand_out(now, fence, out);
+            self.hand_out(fence);
         }
     }
 
@@ -406,23 +397,18 @@ impl Client {
     }
 
     /// Ends all grants of a session.
-    pub(super) fn lose_session(&mut self, session: SessionId, loss: Loss, out: &mut Vec<Output>) {
+    pub(super) fn lose_session(&mut self, session: SessionId, loss: Loss) {
         for fence in self.fences(|hold| hold.session == Some(session)) {
-            self.lose(fence, loss, out);
+            self.lose(fence, loss);
         }
     }
 
     /// Ends a grant. The caller must not rely on it any more.
-    pub(super) fn lose(
-        &mut self,
-        fence: Fence,
-        loss: Loss,
-        out: &mut Vec<Output>,
-    ) -> Option<Proof> {
+    pub(super) fn lose(&mut self, fence: Fence, loss: Loss) -> Option<Proof> {
         let mut hold = self.holds.remove(&fence)?;
         if !hold.is_unheard() {
             let news = News::Lost(loss);
-            out.push(Output::Grant { fence, news });
+            self.out.push(Output::Grant { fence, news });
         }
         for handing in core::mem::take(&mut hold.handing) {
             let failed = match loss {
@@ -431,7 +417,7 @@ impl Client {
                     Failed::TooLate
                 }
             };
-            self.answer(handing.call, Err(failed), out);
+            self.answer(handing.call, Err(failed));
         }
         Some(hold.proof())
     }
@@ -459,8 +445,7 @@ impl Client {
     /// Stops relying on a grant that is to be transferred, at the send instead of the answer (rule
     /// 14).
     pub(super) fn put_aside(&mut self, fence: Fence) -> Option<Hold> {
-        let hold = self.holds.get(&fence).filter(|hold| !hold.is_unheard())?;
-        let fence = hold.fence;
+        self.holds.get(&fence).filter(|hold| !hold.is_unheard())?;
         self.holds.remove(&fence)
     }
 
@@ -475,22 +460,22 @@ impl Client {
     }
 
     /// Relies on a grant again, because its transfer was refused.
-    pub(super) fn take_back(&mut self, now: HostTime, hold: Hold, out: &mut Vec<Output>) {
+    pub(super) fn take_back(&mut self, hold: Hold) {
         let fence = hold.fence;
         self.put_back(hold);
-        self.hand_out(now, fence, out);
-        self.wake_by(now);
+        self.hand_out(fence);
+        self.wake_by(self.now);
     }
 
     /// Releases a grant whose transfer has an unknown outcome.
-    pub(super) fn give_up_aside(&mut self, now: HostTime, aside: Option<Box<Hold>>) {
+    pub(super) fn give_up_aside(&mut self, aside: Option<Box<Hold>>) {
         if let Some(hold) = aside {
-            self.release_at(now, hold.proof(), &hold.parts);
+            self.release_at(self.now, hold.proof(), &hold.parts);
         }
     }
 
     /// Releases what a call was granted, because the caller gave the call up.
-    pub(super) fn release_handed(&mut self, now: HostTime, call: CallId) {
+    pub(super) fn release_handed(&mut self, call: CallId) {
         let of_call = |hold: &Hold| hold.handing.iter().any(|handing| handing.call == call);
         for fence in self.fences(of_call) {
             let Some(hold) = self.holds.get_mut(&fence) else {
@@ -503,41 +488,41 @@ impl Client {
             } else {
                 self.holds.remove(&fence);
             }
-            self.release_quietly(now, proof, counts);
+            self.release_quietly(proof, counts);
         }
     }
 
     /// Releases a grant. No caller waits for the answer.
-    pub(super) fn release_quietly(&mut self, now: HostTime, proof: Proof, counts: bool) {
+    pub(super) fn release_quietly(&mut self, proof: Proof, counts: bool) {
         let ask = Ask::Release { proof, all: false };
-        self.attempt_counted(now, Kind::Quiet, ask, counts);
+        self.attempt_counted(Kind::Quiet, ask, counts);
     }
 
-    pub(super) fn holds_due(&mut self, now: HostTime, out: &mut Vec<Output>) {
+    pub(super) fn holds_due(&mut self) {
         for fence in self.fences(|_| true) {
-            self.hold_due(now, fence, out);
+            self.hold_due(fence);
         }
     }
 
-    fn hold_due(&mut self, now: HostTime, fence: Fence, out: &mut Vec<Output>) {
+    fn hold_due(&mut self, fence: Fence) {
         let Some(hold) = self.holds.get(&fence) else {
             return;
         };
         let until = self.until(hold).unwrap_or(HostTime::MAX);
         let unheard = hold.handing.first().filter(|_| hold.is_unheard());
         let end = unheard.map_or(until, |handing| handing.give_up);
-        if now >= end {
-            let is_wanted = hold.last.is_some_and(|last| last <= now);
+        if self.now >= end {
+            let is_wanted = hold.last.is_some_and(|last| last <= self.now);
             let loss = if is_wanted { Loss::Revoked } else { Loss::Time };
-            return self.give_up_hold(now, fence, loss, out);
+            return self.give_up_hold(fence, loss);
         }
         self.wake_by(end);
-        self.warn(now, fence, out);
-        self.renew(now, fence);
+        self.warn(fence);
+        self.renew(fence);
     }
 
     /// Warns the caller, once, when no renewal was answered for two thirds of the ttl.
-    fn warn(&mut self, now: HostTime, fence: Fence, out: &mut Vec<Output>) {
+    fn warn(&mut self, fence: Fence) {
         let Some(hold) = self.holds.get(&fence) else {
             return;
         };
@@ -545,17 +530,17 @@ impl Client {
         if hold.jeopardy || hold.is_unheard() {
             return;
         }
-        if now < at {
+        if self.now < at {
             return self.wake_by(at);
         }
         let news = News::Jeopardy;
-        out.push(Output::Grant { fence, news });
+        self.out.push(Output::Grant { fence, news });
         if let Some(hold) = self.holds.get_mut(&fence) {
             hold.jeopardy = true;
         }
     }
 
-    fn renew(&mut self, now: HostTime, fence: Fence) {
+    fn renew(&mut self, fence: Fence) {
         let Some(hold) = self.holds.get(&fence) else {
             return;
         };
@@ -565,7 +550,7 @@ impl Client {
             return;
         }
         let renew_at = hold.renew_at;
-        if now < renew_at {
+        if self.now < renew_at {
             return self.wake_by(renew_at);
         }
         let (proof, ttl_ms) = (hold.proof(), None);
@@ -574,6 +559,6 @@ impl Client {
         } else {
             Ask::Renew { proof, ttl_ms }
         };
-        self.attempt(now, Kind::Renewal(fence), ask);
+        self.attempt(Kind::Renewal(fence), ask);
     }
 }

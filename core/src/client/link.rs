@@ -5,7 +5,6 @@ use super::{Client, LinkId, Output};
 use crate::ids::RequestId;
 use crate::time::HostTime;
 use crate::token::ApiKey;
-use alloc::vec::Vec;
 use core::time::Duration;
 
 /// How long making a connection may take, and then how long the server may take to send its hello.
@@ -106,45 +105,45 @@ impl Link {
 }
 
 impl Client {
-    pub(super) fn connected(&mut self, now: HostTime, link: LinkId) {
+    pub(super) fn connected(&mut self, link: LinkId) {
         if self.link.is(link) && matches!(self.link.phase, Phase::Connecting(_)) {
-            self.link.phase = Phase::Greeting(now);
-            self.link.heard(now);
+            self.link.phase = Phase::Greeting(self.now);
+            self.link.heard(self.now);
         }
     }
 
     /// Handles the server's hello.
-    pub(super) fn greeted(&mut self, now: HostTime) {
+    pub(super) fn greeted(&mut self) {
         if matches!(self.link.phase, Phase::Greeting(_)) {
-            self.join(now);
+            self.join();
         }
     }
 
     /// Starts to send requests, after the session is proved or if there is none.
-    pub(super) fn joined(&mut self, now: HostTime) {
+    pub(super) fn joined(&mut self) {
         self.link.phase = Phase::Ready;
         self.link.failures = 0;
-        self.link.ready_at = self.link.ready_at.or(Some(now));
-        self.send_all(now);
-        self.wake_by(now);
+        self.link.ready_at = self.link.ready_at.or(Some(self.now));
+        self.send_all();
+        self.wake_by(self.now);
     }
 
     /// Closes the connection, and goes on to the next server.
-    pub(super) fn drop_link(&mut self, now: HostTime, out: &mut Vec<Output>) {
+    pub(super) fn drop_link(&mut self) {
         if let Phase::Down(_) = self.link.phase {
             return;
         }
         let link = self.link.id();
-        out.push(Output::Disconnect { link });
-        self.link_down(now);
+        self.out.push(Output::Disconnect { link });
+        self.link_down();
     }
 
     /// Handles the end of the connection. Requests in flight have no answer.
-    pub(super) fn link_down(&mut self, now: HostTime) {
+    pub(super) fn link_down(&mut self) {
         let servers = u32::try_from(self.settings.servers).unwrap_or(u32::MAX);
         let rounds = self.link.left() / servers;
         match self.link.ready_at.take() {
-            Some(since) if now.since(since) >= LASTING => self.link.useless = 1,
+            Some(since) if self.now.since(since) >= LASTING => self.link.useless = 1,
             Some(_) => self.link.useless = self.link.useless.saturating_add(1),
             None => self.link.failures = self.link.failures.saturating_add(1),
         }
@@ -157,14 +156,14 @@ impl Client {
             true => Duration::ZERO,
             false => self.backoff(rounds),
         };
-        self.link.phase = Phase::Down(now.plus(delay));
+        self.link.phase = Phase::Down(self.now.plus(delay));
         self.caller = self.settings.caller();
         self.incoming.clear();
         self.outgoing.clear();
         self.forget_attempts();
         self.session_is_far();
         self.link.asked = None;
-        self.wake_by(now.plus(delay));
+        self.wake_by(self.now.plus(delay));
     }
 
     /// From the next connection on the client has the rights of this API key's user.
@@ -187,10 +186,10 @@ impl Client {
     /// Leaves a server that refuses everything because it is full, since it may be cut off from the
     /// cluster. The client reconnects even if it knows only one address, because that may be a name
     /// with several servers or a load balancer.
-    pub(super) fn refused_as_full(&mut self, now: HostTime, out: &mut Vec<Output>) {
-        let since = *self.link.full_since.get_or_insert(now);
-        if now.since(since) >= FULL_PATIENCE {
-            self.drop_link(now, out);
+    pub(super) fn refused_as_full(&mut self) {
+        let since = *self.link.full_since.get_or_insert(self.now);
+        if self.now.since(since) >= FULL_PATIENCE {
+            self.drop_link();
         }
     }
 
@@ -204,14 +203,15 @@ impl Client {
         (self.link.full_since, self.link.useless) = (None, 0);
     }
 
-    pub(super) fn link_due(&mut self, now: HostTime, out: &mut Vec<Output>) {
+    pub(super) fn link_due(&mut self) {
+        let now = self.now;
         match self.link.phase {
             Phase::Down(at) if at > now => self.wake_by(at),
             Phase::Down(_) => {
                 self.link.number += 1;
                 self.link.phase = Phase::Connecting(now);
                 self.link.heard(now);
-                out.push(Output::Connect {
+                self.out.push(Output::Connect {
                     link: self.link.id(),
                     server: self.link.server,
                 });
@@ -220,7 +220,7 @@ impl Client {
             Phase::Connecting(since) | Phase::Greeting(since) => {
                 let patience = since.plus(CONNECT_PATIENCE);
                 match now >= patience {
-                    true => self.drop_link(now, out),
+                    true => self.drop_link(),
                     false => self.wake_by(patience),
                 }
             }
@@ -228,18 +228,19 @@ impl Client {
                 match self.link.rejoin_at {
                     Some(at) if now >= at => {
                         self.link.rejoin_at = None;
-                        self.join(now);
+                        self.join();
                     }
                     Some(at) => self.wake_by(at),
                     None => {}
                 }
-                self.listen(now, out);
+                self.listen();
             }
         }
     }
 
     /// Pings a silent server to find out whether it is dead, if something waits for it.
-    fn listen(&mut self, now: HostTime, out: &mut Vec<Output>) {
+    fn listen(&mut self) {
+        let now = self.now;
         let silences = self.link.silences + 1;
         // A session that depends on the connection needs regular pings, also if other answers
         // arrive: only a ping tells how recent its answer is.
@@ -256,7 +257,7 @@ impl Client {
             return self.wake_by(now.plus(SILENCE));
         }
         if silences > SILENCES {
-            return self.drop_link(now, out);
+            return self.drop_link();
         }
         self.link.silences = silences;
         self.link.asked_at = now;

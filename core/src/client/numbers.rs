@@ -2,7 +2,7 @@
 //! request's id.
 
 use super::pending::{Kind, Pending};
-use super::{Client, Failed, Output};
+use super::{Client, Failed};
 use crate::ids::{RequestId, RequestSeq, SessionId};
 use crate::limits::SESSION_WINDOW;
 use crate::machine::command;
@@ -28,12 +28,8 @@ impl Client {
             None => {}
         }
         if !pending.is_claim() && !pending.terms.counts {
-            let is_key = pending.kind == Kind::Open;
-            return Some(if is_key {
-                command::Client::Key(id)
-            } else {
-                command::Client::None
-            });
+            let key = (pending.kind == Kind::Open).then_some(id);
+            return Some(key.map_or(command::Client::None, command::Client::Key));
         }
         let session = self.session.id();
         let Some(session) = session.filter(|session| may_be_numbered(&pending.ask, *session))
@@ -97,7 +93,7 @@ impl Client {
     }
 
     /// Ends all calls that were made in a session that is gone.
-    pub(super) fn fail_session(&mut self, session: SessionId, out: &mut Vec<Output>) {
+    pub(super) fn fail_session(&mut self, session: SessionId) {
         let of_session = |pending: &Pending| pending.session() == Some(session);
         let failed = self
             .pending
@@ -105,7 +101,7 @@ impl Client {
         let failed: Vec<_> = failed.map(|(id, pending)| (id, pending.kind)).collect();
         for (id, kind) in failed {
             self.settle_locks(id);
-            self.finish(kind, Err(Failed::SessionLost), out);
+            self.finish(kind, Err(Failed::SessionLost));
         }
     }
 }

@@ -4,7 +4,7 @@ use super::{CallId, Failed, Hold};
 use crate::ids::{Fence, RequestSeq, SessionId, TicketId};
 use crate::machine::command;
 use crate::machine::parts::Parts;
-use crate::node::input::{Ask, Query};
+use crate::node::input::Ask;
 use crate::time::HostTime;
 use crate::wire::client::Rejection;
 use crate::wire::codes;
@@ -183,13 +183,6 @@ impl Pending {
         if let Some(command::Client::Session { id, .. }) = self.client {
             return Some(id);
         }
-        if let Ask::KeepAlive { session }
-        | Ask::Resume { session, .. }
-        | Ask::CloseSession { session }
-        | Ask::Read(Query::SessionContents { session, .. }) = &self.ask
-        {
-            return Some(*session);
-        }
-        None
+        self.ask.session()
     }
 }

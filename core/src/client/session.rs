@@ -27,17 +27,17 @@ pub(super) struct Session {
 #[derive(Debug)]
 pub(super) struct Open {
     pub(super) id: SessionId,
-    pub(super) secret: Token,
-    pub(super) ttl: Duration,
+    secret: Token,
+    ttl: Duration,
     /// Until when the client may rely on its grants according to the ttl (rule 33).
     until: HostTime,
     /// Until when the client may rely on its grants according to its connections, if the session
     /// depends on them.
     near: Option<ConnectionDeadline>,
     /// When to send the next keep-alive.
-    pub(super) keep_at: HostTime,
+    keep_at: HostTime,
     /// The grants that operators took or revoked, each with its latest end.
-    pub(super) taken: Vec<(Fence, HostTime)>,
+    taken: Vec<(Fence, HostTime)>,
     /// Whether the caller closed the session and no server has confirmed it. It then gets no new
     /// claims and no keep-alives.
     closing: bool,
@@ -48,15 +48,16 @@ impl Session {
         self.open.as_ref().map(|open| open.id)
     }
 
-    pub(super) const fn close(&mut self) {
+    pub(super) const fn set_closing(&mut self, closing: bool) {
         if let Some(open) = &mut self.open {
-            open.closing = true;
+            open.closing = closing;
         }
     }
 
-    pub(super) const fn keep_open(&mut self) {
+    /// Sets when to send the next keep-alive.
+    pub(super) const fn keep_at(&mut self, when: HostTime) {
         if let Some(open) = &mut self.open {
-            open.closing = false;
+            open.keep_at = when;
         }
     }
 
@@ -147,7 +148,7 @@ impl Client {
     }
 
     /// Takes the deadline of a resumed session from its content, which was asked for at `sent`.
-    pub(super) fn session_found(&mut self, now: HostTime, sent: HostTime, of: &SessionContents) {
+    pub(super) fn session_found(&mut self, sent: HostTime, of: &SessionContents) {
         let Some(open) = &mut self.session.open else {
             return;
         };
@@ -163,26 +164,26 @@ impl Client {
             });
         }
         // Only a keep-alive ties the session to this connection.
-        open.keep_at = now;
+        open.keep_at = self.now;
     }
 
     /// Opens the session, or proves it to a server that has not seen it.
-    pub(super) fn join(&mut self, now: HostTime) {
+    pub(super) fn join(&mut self) {
         self.link.phase = Phase::Joining;
         if let Some(SessionText { session, secret }) = self.session() {
-            return self.attempt(now, Kind::Resume, Ask::Resume { session, secret });
+            return self.attempt(Kind::Resume, Ask::Resume { session, secret });
         }
         let Some(settings) = &self.settings.session else {
-            return self.joined(now);
+            return self.joined();
         };
         if self.session.closed {
-            return self.joined(now);
+            return self.joined();
         }
         // All attempts have one id, so a retry finds the session that the first one opened.
         let opening = self.pending.iter().find(|(_, p)| p.kind == Kind::Open);
         if let Some((id, _)) = opening {
             let id = *id;
-            return self.send(now, id);
+            return self.send(id);
         }
         let ask = Ask::OpenSession {
             ttl_ms: settings.ttl_ms,
@@ -190,13 +191,12 @@ impl Client {
             threads: settings.threads,
             grace_ms: settings.grace_ms,
         };
-        self.attempt(now, Kind::Open, ask);
+        self.attempt(Kind::Open, ask);
     }
 
     /// Handles the answer that the session is open. It was first asked for at `sent`.
     pub(super) fn session_opened(
         &mut self,
-        now: HostTime,
         sent: HostTime,
         (id, secret): (SessionId, Token),
         ttl_ms: u64,
@@ -213,7 +213,7 @@ impl Client {
             });
         // An earlier connection may have opened it, so a keep-alive must tie it to this one.
         let keep_at = if near.is_some() {
-            now
+            self.now
         } else {
             sent.plus(ttl / 3)
         };
@@ -229,27 +229,19 @@ impl Client {
         });
         self.unanswered.clear();
         self.next_seq = RequestSeq::new(1);
-        self.joined(now);
+        self.joined();
     }
 
     /// Continues after the server accepted the session's secret. A keep-alive tells at once whether
     /// the session still exists.
-    pub(super) fn session_resumed(&mut self, now: HostTime) {
-        if let Some(open) = &mut self.session.open {
-            open.keep_at = now;
-        }
-        self.joined(now);
+    pub(super) fn session_resumed(&mut self) {
+        self.session.keep_at(self.now);
+        self.joined();
     }
 
     /// Handles the answer to a keep-alive that was sent at `sent`. Grants in `taken` are not
     /// extended.
-    pub(super) fn session_kept(
-        &mut self,
-        now: HostTime,
-        sent: HostTime,
-        (ttl_ms, taken): (u64, &[Taken]),
-        out: &mut Vec<Output>,
-    ) {
+    pub(super) fn session_kept(&mut self, sent: HostTime, (ttl_ms, taken): (u64, &[Taken])) {
         let Some(open) = &mut self.session.open else {
             return;
         };
@@ -261,7 +253,7 @@ impl Client {
             near.attached = true;
             near.heard(sent);
         }
-        open.keep_at = sent.plus(ttl / 3).max(now);
+        open.keep_at = sent.plus(ttl / 3).max(self.now);
         let last = |taken: &Taken| {
             let left = Duration::from_millis(taken.remaining_ms);
             (taken.fence, belief::until(sent, left))
@@ -270,18 +262,18 @@ impl Client {
         let keep_at = open.keep_at;
         self.wake_by(keep_at);
         for taken in taken.iter().filter(|taken| taken.remaining_ms == 0) {
-            drop(self.lose(taken.fence, Loss::Taken, out));
+            drop(self.lose(taken.fence, Loss::Taken));
         }
-        self.session_extended(now, out);
+        self.session_extended();
     }
 
     /// Extends a session that depends on connections, because the server answered a ping of `sent`.
-    pub(super) fn session_is_near(&mut self, now: HostTime, sent: HostTime, out: &mut Vec<Output>) {
+    pub(super) fn session_is_near(&mut self, sent: HostTime) {
         let open = self.session.open.as_mut();
         let near = open.and_then(|open| open.near.as_mut());
         if let Some(near) = near.filter(|near| near.attached) {
             near.heard(sent);
-            self.session_extended(now, out);
+            self.session_extended();
         }
     }
 
@@ -301,87 +293,78 @@ impl Client {
 
     /// Keeps the session alive at once, because something may have happened to it. An answer that
     /// is already on its way does not count.
-    pub(super) fn session_in_doubt(&mut self, now: HostTime) {
+    pub(super) fn session_in_doubt(&mut self) {
         self.session.keeping = None;
-        if let Some(open) = &mut self.session.open {
-            open.keep_at = now;
-        }
+        self.session.keep_at(self.now);
     }
 
     /// Tries a keep-alive again later, because it was refused for the moment.
-    pub(super) fn session_not_kept(&mut self, now: HostTime) {
-        let again = now.plus(self.backoff(0));
-        if let Some(open) = &mut self.session.open {
-            open.keep_at = again;
-        }
+    pub(super) fn session_not_kept(&mut self) {
+        let again = self.now.plus(self.backoff(0));
+        self.session.keep_at(again);
         self.wake_by(again);
     }
 
     /// Handles the end of the session: its grants are lost, and its calls have no answer. The
     /// client opens another one.
-    pub(super) fn session_gone(&mut self, now: HostTime, loss: Loss, out: &mut Vec<Output>) {
+    pub(super) fn session_gone(&mut self, loss: Loss) {
         let Some(open) = self.session.open.take() else {
             return;
         };
         if !open.closing {
-            out.push(Output::SessionLost(loss));
+            self.out.push(Output::SessionLost(loss));
         }
         let wants_no_other = self.is_coming_back() || open.closing;
-        self.end_session(open.id, loss, out);
+        self.end_session(open.id, loss);
         // A caller that resumed or closed the session may want no other one. The next claim opens
         // one.
         self.session.closed = wants_no_other && !self.has_claims();
         if matches!(self.link.phase, Phase::Joining | Phase::Ready) {
-            self.join(now);
+            self.join();
         }
     }
 
     /// Ends the grants and calls of a session that is over.
-    fn end_session(&mut self, session: SessionId, loss: Loss, out: &mut Vec<Output>) {
+    fn end_session(&mut self, session: SessionId, loss: Loss) {
         self.session.keeping = None;
         self.unanswered.clear();
-        self.lose_session(session, loss, out);
-        self.fail_session(session, out);
+        self.lose_session(session, loss);
+        self.fail_session(session);
     }
 
     /// Fails all claims, because no session can be opened. The next claim tries again. Requests
     /// that need no session continue.
-    pub(super) fn session_refused(&mut self, now: HostTime, no: &Rejection, out: &mut Vec<Output>) {
-        self.fail_claims(no, out);
+    pub(super) fn session_refused(&mut self, no: &Rejection) {
+        self.fail_claims(no);
         self.session.closed = true;
-        self.joined(now);
+        self.joined();
     }
 
     /// Handles the confirmation that the caller's session is closed. If there are new claims,
     /// another one is opened.
-    pub(super) fn session_closed(
-        &mut self,
-        now: HostTime,
-        session: SessionId,
-        out: &mut Vec<Output>,
-    ) {
+    pub(super) fn session_closed(&mut self, session: SessionId) {
         if self.session.id() != Some(session) {
             return;
         }
         self.session.open = None;
         self.session.closed = true;
-        self.end_session(session, Loss::Session, out);
+        self.end_session(session, Loss::Session);
         if self.has_claims() {
-            self.reopen(now);
+            self.reopen();
         }
     }
 
     /// Opens another session for a call after the last one was closed.
-    pub(super) fn reopen(&mut self, now: HostTime) {
+    pub(super) fn reopen(&mut self) {
         if self.session.closed && self.session.open.is_none() {
             self.session.closed = false;
             if self.link.phase == Phase::Ready {
-                self.join(now);
+                self.join();
             }
         }
     }
 
-    pub(super) fn session_due(&mut self, now: HostTime) {
+    pub(super) fn session_due(&mut self) {
         let Some(open) = &self.session.open else {
             return;
         };
@@ -389,8 +372,8 @@ impl Client {
             return;
         }
         let (session, keep_at) = (open.id, open.keep_at);
-        if now >= keep_at {
-            self.attempt(now, Kind::KeepAlive, Ask::KeepAlive { session });
+        if self.now >= keep_at {
+            self.attempt(Kind::KeepAlive, Ask::KeepAlive { session });
         } else {
             self.wake_by(keep_at);
         }

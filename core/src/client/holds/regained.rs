@@ -13,14 +13,13 @@ impl Client {
     /// in progress.
     pub(in crate::client) fn regained(
         &mut self,
-        now: HostTime,
         sent: HostTime,
         (of, tokens): (&SessionContents, &[Token]),
     ) {
         if !self.is_coming_back() {
             return;
         }
-        self.session_found(now, sent, of);
+        self.session_found(sent, of);
         for (grant, token) in of.grants.iter().zip(tokens) {
             // A grant that ends before its session was revoked. Keep-alives do not extend it.
             let ends_early = grant.remaining_ms.filter(|left| *left < of.remaining_ms);
@@ -34,8 +33,8 @@ impl Client {
         }
         if !of.more {
             self.next_seq = of.next;
-            self.send_all(now);
+            self.send_all();
         }
-        self.wake_by(now);
+        self.wake_by(self.now);
     }
 }

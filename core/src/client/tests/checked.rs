@@ -122,7 +122,7 @@ fn a_session_is_kept_alive_at_once() {
 fn a_question_that_is_dropped_is_over() {
     let mut world = World::plain();
     let call = world.want(Want::Ask(Ask::Servers));
-    assert_eq!(world.client.calls(), 1);
+    assert_eq!(world.client.calls.len(), 1);
     world.step(Input::Abandon { call });
     assert!(world.client.is_settled());
 }

@@ -188,7 +188,7 @@ fn what_is_granted_after_its_user_left_is_given_back() {
         matches!(&world.asked[0].request.ask, Ask::Release { proof, all: false } if proof.fence == FENCE)
     );
     assert_eq!(world.take_heard(), []);
-    assert_eq!(world.client.calls(), 0);
+    assert_eq!(world.client.calls.len(), 0);
     assert!(!world.client.is_settled());
     let (fence, already) = (FENCE, false);
     world.answer(&decided(
