@@ -101,49 +101,30 @@ pub fn lex(bytes: &[u8]) -> Result<Option<(Command<'_>, usize)>, StreamError> {
     };
     let number = u16::from_be_bytes(*number);
     let class = number >> 12;
+    let head = rest.get(..1 << class);
     let param = match class {
-        0..=3 => {
-            let width = 1_usize << class;
-            let Some(digits) = rest.get(..width) else {
-                return Ok(None);
-            };
-            (Param::Int(integer(digits)), 2 + width)
-        }
-        4..=6 => {
-            let width = 1_usize << class;
-            let Some(fixed) = rest.get(..width) else {
-                return Ok(None);
-            };
-            (Param::Fixed(fixed), 2 + width)
-        }
-        8..=11 => match lex_text(number, rest)? {
-            Some(text) => text,
-            None => return Ok(None),
-        },
-        _ => (Param::Nothing, 2),
+        0..=3 => head.map(|digits| (Param::Int(integer(digits)), digits.len())),
+        4..=6 => head.map(|fixed| (Param::Fixed(fixed), fixed.len())),
+        8..=11 => lex_text(number, rest)?,
+        _ => Some((Param::Nothing, 0)),
     };
-    let (param, len) = param;
-    Ok(Some((Command { number, param }, len)))
+    Ok(param.map(|(param, len)| (Command { number, param }, 2 + len)))
 }
 
-fn lex_text(number: u16, rest: &[u8]) -> Result<Option<(Param<'_>, usize)>, StreamError> {
-    let width = 1_usize << ((number >> 12) & 3);
+/// Reads the string of `command`, and returns it with its size in the stream.
+fn lex_text(command: u16, rest: &[u8]) -> Result<Option<(Param<'_>, usize)>, StreamError> {
+    let width = 1_usize << ((command >> 12) & 3);
     let Some((digits, rest)) = rest.split_at_checked(width) else {
         return Ok(None);
     };
-    let (found, max) = (integer(digits), numbers::cap(number));
-    let len = match usize::try_from(found) {
-        Ok(len) if len <= max => len,
-        _ => {
-            return Err(StreamError::TooLong {
-                command: number,
-                found,
-                max,
-            });
-        }
-    };
-    let text = rest.get(..len);
-    Ok(text.map(|text| (Param::Text(text), 2 + width + len)))
+    let (found, max) = (integer(digits), numbers::cap(command));
+    let len = usize::try_from(found).ok().filter(|len| *len <= max);
+    let len = len.ok_or(StreamError::TooLong {
+        command,
+        found,
+        max,
+    })?;
+    Ok(rest.get(..len).map(|text| (Param::Text(text), width + len)))
 }
 
 /// Reads an integer of at most eight bytes, big-endian.

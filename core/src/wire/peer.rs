@@ -200,17 +200,17 @@ pub fn encode(header: &Header, body: &Body) -> Encoded {
 
 /// Encodes one message. Its entries are shared instead of copied. Panics like [`encode`].
 pub fn encode_message(header: &Header, message: &Message) -> Encoded {
-    let mut parts = Vec::new();
+    let mut parts = form::Sending::default();
     let head = form::Head::of(message, &mut parts);
-    seal(header, KIND_MESSAGE, &head, parts)
+    seal(header, KIND_MESSAGE, &head, parts.0)
 }
 
 /// Takes the next frame from the front of `buffer`. `None` if it is not complete. The result shares
 /// the buffer's memory.
 pub fn decode(buffer: &mut BytesMut) -> Result<Option<Frame>, FrameError> {
     let whole = frame_bytes(buffer)?.filter(|bytes| *bytes <= buffer.len());
-let frame = whole.map(|bytes| parse(&buffer.split_to(bytes).freeze()));
-frame.transpose()
+    let frame = whole.map(|bytes| parse(&buffer.split_to(bytes).freeze()));
+    frame.transpose()
 }
 
 /// The length of the frame at the front of `buffer`, including the prefix. `None` if the length
@@ -289,13 +289,15 @@ fn take_head<T: DeserializeOwned + Serialize>(bytes: &[u8]) -> Result<(T, &[u8])
 fn whole_head<T: DeserializeOwned + Serialize>(bytes: &[u8]) -> Result<T, FrameError> {
     let (head, rest) = take_head(bytes)?;
     let found = HEADER_BYTES + bytes.len();
-ends_at(found - rest.len(), found).map(|()| head)
+    ends_at(found - rest.len(), found).map(|()| head)
 }
 
 /// Checks that the frame ends where its last part does.
 const fn ends_at(expected: usize, found: usize) -> Result<(), FrameError> {
-if expected != found { return Err(FrameError::Parts { expected, found }); }
-Ok(())
+    if expected != found {
+        return Err(FrameError::Parts { expected, found });
+    }
+    Ok(())
 }
 
 fn seal<T: Serialize>(header: &Header, kind: u8, head: &T, parts: Vec<Bytes>) -> Encoded {
@@ -311,7 +313,8 @@ fn seal<T: Serialize>(header: &Header, kind: u8, head: &T, parts: Vec<Bytes>) ->
     bytes.put_u64_le(header.incarnation.get());
     bytes.put_u64_le(header.boot.get());
     assert!(bytes.len() == HEADER_BYTES, "the header's layout is frozen");
-    let mut bytes = postcard::to_extend(head, bytes).expect("plain numbers and lists always encode");
+    let mut bytes =
+        postcard::to_extend(head, bytes).expect("plain numbers and lists always encode");
 
     let len = bytes.len() + parts.iter().map(Bytes::len).sum::<usize>();
     assert!(

@@ -2,14 +2,13 @@
 
 use super::client_connection::ServerMessage;
 use super::events::put_past;
-use super::fields::{Field, Fields};
+use super::fields::{Field, Fields, put_rows};
 use super::numbers as n;
 use super::registers::{RegisterError, Registers, bad_value};
 use super::session_contents::put_belongings;
-use super::views::{put_blockers, put_lock, put_standing, put_verdict};
+use super::views::{put_lock, put_standing, put_verdict};
 use super::{StreamError, cut, put_execute, put_fixed, put_flag, put_int, put_text};
-use crate::config::Config;
-use crate::config::Shared;
+use crate::config::{Config, Shared};
 use crate::ids::{Fence, NodeId, RequestId, SessionId, Slot, Version};
 use crate::machine::answer::{Answer, Grant, Refusal};
 use crate::machine::schema::schema;
@@ -17,8 +16,7 @@ use crate::node::output::Reply;
 use crate::query::{DryRun, SessionContents};
 use crate::time::ClusterTime;
 use crate::token::Token;
-use crate::wire::codes;
-use crate::wire::codes::Code;
+use crate::wire::codes::{self, Code};
 use alloc::string::ToString;
 use bytes::{BufMut, BytesMut};
 
@@ -295,14 +293,13 @@ fn put_seen(out: &mut BytesMut, (slot, stamp): (Slot, ClusterTime), is_stale: bo
 
 /// Whether a reply is the last one to its request.
 pub(super) const fn is_last(reply: &Reply) -> bool {
-    let waits = matches!(
+    !matches!(
         reply,
         Reply::Decided {
             answer: Answer::Queued { .. } | Answer::Offered { .. },
             ..
         }
-    );
-    !waits
+    )
 }
 
 /// Writes the version of the shared configuration that the server has. A client with an earlier
@@ -328,14 +325,11 @@ fn put_decided(
 ) -> u16 {
     let end = put_answer(out, answer);
     let opens = matches!(answer, Answer::SessionOpened { .. });
-    token.put(
-        out,
-        if opens {
-            n::SESSION_SECRET
-        } else {
-            n::UNLOCK_TOKEN
-        },
-    );
+    let register = match opens {
+        true => n::SESSION_SECRET,
+        false => n::UNLOCK_TOKEN,
+    };
+    token.put(out, register);
     if matches!(answer, Answer::KeptAlive { .. }) {
         put_mark(out, config.shared());
     }
@@ -355,11 +349,11 @@ fn put_forecast(out: &mut BytesMut, forecast: &DryRun) {
             put_int(out, n::POSITION, 0);
         }
         DryRun::Wait { position, by } => {
-            put_blockers(out, by);
+            put_rows(out, by, n::HOLDER_ROW);
             put_int(out, n::POSITION, *position);
         }
         // Neither a position nor an error code marks this case.
-        DryRun::Do { ends } => put_blockers(out, ends),
+        DryRun::Do { ends } => put_rows(out, ends, n::HOLDER_ROW),
         DryRun::Fail(refusal) => put_refusal(out, refusal),
     }
 }
@@ -372,7 +366,7 @@ fn put_refusal<B: BufMut>(out: &mut B, refusal: &Refusal) {
     | Refusal::FenceChanged { by }
     | Refusal::Deadlock { by } = refusal
     {
-        put_blockers(out, by);
+        put_rows(out, by, n::HOLDER_ROW);
     } else if let Refusal::HasCapacity { capacity } = refusal {
         capacity.put(out, n::CAPACITY);
     } else if let Refusal::Entered { entered } = refusal {

@@ -3,8 +3,7 @@
 use super::answers::decided;
 use super::events;
 use super::fields::{Field, Fields};
-use super::numbers as n;
-use super::numbers::Kind;
+use super::numbers::{self as n, Kind};
 use super::registers::{RegisterError, Registers, missing};
 use super::requests;
 use super::session_contents::Rows;
@@ -355,40 +354,48 @@ impl ClientConnection {
                 return Err(AnswerError::TooLong);
             }
             let number = command.number;
-            let known = n::kind(number);
-            match (known, command.param) {
-                (None | Some(Kind::Reserved), param) => {
-                    self.skipped += 1;
-                    if param == Param::Nothing {
-                        // An answer of a later version, which this one cannot decode.
-                        self.clear();
-                    }
+            let kind = n::kind(number).unwrap_or(Kind::Reserved);
+            if kind == Kind::Reserved {
+                self.skipped += 1;
+                if command.param == Param::Nothing {
+                    // An answer of a later version, which this one cannot decode.
+                    self.clear();
                 }
-                (Some(_), Param::Nothing) => {}
-                (Some(_), _) => self.registers.set(command),
+            } else {
+                self.registers.set(command);
             }
-            let ends = known.is_some_and(|kind| matches!(kind, Kind::Execute | Kind::Answer));
-            let row = known == Some(Kind::Row);
             bytes.advance(len);
-            if row && let Err(bad) = self.row(number) {
+            if kind == Kind::Row
+                && let Err(bad) = self.row(number)
+            {
                 self.wrong.get_or_insert((number, bad));
                 self.registers.clear_row();
             }
-            if ends {
-                let id = self.registers.request_id();
-                self.mark = mark(&self.registers).or(self.mark);
-                // A refusal is usable without its rows, which name only some of the holders.
-                let is_refusal = matches!(number, n::REJECTED | n::LOCK_FAILED);
-                let word = match self.wrong {
-                    Some(wrong) if !is_refusal => Err(wrong),
-                    Some(_) | None => self.word(number).map_err(|bad| (number, bad)),
-                };
-                self.clear();
-                let word = word.map_err(|(answer, bad)| wrong(id, answer, bad))?;
-                return Ok(Some(Heard { id, word }));
+            if matches!(kind, Kind::Execute | Kind::Answer) {
+                return self.end(number).map(Some);
             }
         }
         Ok(None)
+    }
+
+    /// Decodes the answer that the command `end` ends.
+    fn end(&mut self, end: u16) -> Result<Heard, AnswerError> {
+        let id = self.registers.request_id();
+        self.mark = mark(&self.registers).or(self.mark);
+        // A refusal is usable without its rows, which name only some of the holders.
+        let is_refusal = matches!(end, n::REJECTED | n::LOCK_FAILED);
+        let word = match self.wrong {
+            Some(wrong) if !is_refusal => Err(wrong),
+            Some(_) | None => self.word(end).map_err(|bad| (end, bad)),
+        };
+        self.clear();
+        let word = word.map_err(|(answer, bad)| AnswerError::Answer {
+            id,
+            answer,
+            number: bad.number,
+            what: bad.what,
+        })?;
+        Ok(Heard { id, word })
     }
 
     fn clear(&mut self) {
@@ -564,13 +571,4 @@ fn mark(registers: &Registers) -> Option<ConfigVersion> {
         change: ChangeId::new(registers.int(n::CONFIG_ID)?),
         hash: registers.int(n::CONFIG_HASH)?,
     })
-}
-
-const fn wrong(id: RequestId, answer: u16, bad: RegisterError) -> AnswerError {
-    AnswerError::Answer {
-        id,
-        answer,
-        number: bad.number,
-        what: bad.what,
-    }
 }

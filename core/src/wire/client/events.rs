@@ -1,14 +1,14 @@
 //! Encodes and decodes events of locks: the question, and a row for each event.
 
-use super::fields::{Field, Fields};
+use super::fields::{Field, Fields, put_rows};
 use super::numbers as n;
 use super::registers::{RegisterError, Registers, bad_value};
-use super::{put_execute, put_fixed, put_flag, put_int};
+use super::{put_fixed, put_flag, put_int};
 use crate::ids::{Fence, Slot, TicketId};
 use crate::limits::HISTORY_PAGE_MAX;
 use crate::node::input::{Watch, Watched};
 use crate::query::{Claim, EventId, EventPage, EventQuery, Scope, Selector, Transition, What};
-use bytes::{BufMut, BytesMut};
+use bytes::{Buf, BufMut, BytesMut};
 
 /// The kinds of events, by their number in `EVENT`, from 1 on.
 const EVENTS: [What; 12] = [
@@ -62,11 +62,8 @@ impl Field for Claim {
     }
 
     fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
-        let (ticket, fence) = (
-            TicketId::find(from, register)?,
-            Fence::find(from, n::FENCE)?,
-        );
-        Ok(ticket.map(Self::Ticket).or(fence.map(Self::Grant)))
+        let ticket = TicketId::find(from, register)?.map(Self::Ticket);
+        Ok(ticket.or(Fence::find(from, n::FENCE)?.map(Self::Grant)))
     }
 }
 
@@ -79,11 +76,10 @@ impl Field for EventId {
 
     fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         Ok(from.bytes16(register).map(|bytes| {
-            let [high, low] = [u128::from_be_bytes(bytes) >> 64, u128::from_be_bytes(bytes)];
-            let low = u64::try_from(low & u128::from(u64::MAX)).unwrap_or(u64::MAX);
+            let mut bytes = bytes.as_slice();
             Self {
-                slot: Slot::new(u64::try_from(high).unwrap_or(u64::MAX)),
-                number: u32::try_from(low).unwrap_or(u32::MAX),
+                slot: Slot::new(bytes.get_u64()),
+                number: u32::try_from(bytes.get_u64()).unwrap_or(u32::MAX),
             }
         }))
     }
@@ -154,10 +150,7 @@ pub(super) fn put_recall<B: BufMut>(out: &mut B, recall: &EventQuery) -> u16 {
 }
 
 pub(super) fn put_past(out: &mut BytesMut, past: &EventPage) {
-    for transition in &past.transitions {
-        transition.put_fields(out);
-        put_execute(out, n::EVENT_ROW);
-    }
+    put_rows(out, &past.transitions, n::EVENT_ROW);
     put_flag(out, n::CUT, past.is_cut);
     past.upto.put(out, n::MOMENT);
 }

@@ -11,7 +11,7 @@
 //! | `field:[REGISTER]` | is left out if the field has its default value |
 //! | `field:{REGISTER or VALUE}` | is always written; if a message lacks it, the field has this value |
 //! | `field:{REGISTER unless FLAG}` | is needed unless the flag is 1, so that a forgotten register is an error |
-//! | `field:(REGISTER)` | was set before, by `requests::write` |
+//! | `field:(REGISTER)` | was set before, by `requests::put` |
 //! | `REGISTER` | is 1, by which the client confirms what it asks for |
 
 use super::numbers as n;
@@ -53,6 +53,14 @@ pub(super) trait Field: Sized {
 pub(super) trait Fields: Sized {
     fn put_fields<B: BufMut>(&self, out: &mut B);
     fn get_fields(from: &Registers) -> Result<Self, RegisterError>;
+}
+
+/// Writes a row for each of `rows`, which the command `end` ends.
+pub(super) fn put_rows<B: BufMut>(out: &mut B, rows: &[impl Fields], end: u16) {
+    for row in rows {
+        row.put_fields(out);
+        put_execute(out, end);
+    }
 }
 
 pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -303,12 +311,10 @@ impl Field for Key {
         let bytes = self.as_bytes();
         let path = bytes.strip_prefix(PATH_BEFORE);
         match path.and_then(|path| path.strip_suffix(&[0])) {
+            _ if register == n::KEY_AFTER => put_text(out, register, bytes),
             // A zero byte in a path is escaped in the canonical bytes, so such a path is sent as
             // canonical bytes.
-            Some(path) if register != n::KEY_AFTER && !path.contains(&0) => {
-                put_text(out, n::LOCK_NAME, path);
-            }
-            Some(_) | None if register == n::KEY_AFTER => put_text(out, register, bytes),
+            Some(path) if !path.contains(&0) => put_text(out, n::LOCK_NAME, path),
             Some(_) | None => put_text(out, n::KEY_VALUES, bytes),
         }
     }

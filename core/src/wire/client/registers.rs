@@ -2,34 +2,33 @@
 //! them.
 
 use super::fields::Field;
-use super::numbers;
+use super::numbers as n;
 use super::{Command, Param};
 use crate::ids::RequestId;
 use crate::limits::{CLAIM_KEYS_MAX, KEY_BYTES_MAX};
 use crate::machine::command::Mode;
 use crate::machine::key::Key;
 use crate::machine::parts::{Part, Parts, PartsError};
-use crate::wire::codes;
-use crate::wire::codes::Code;
+use crate::wire::codes::{self, Code};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
 /// Registers that keep their value after a command executes.
 const STAYING: &[u16] = &[
-    numbers::ZONE,
-    numbers::ON_BEHALF_OF,
-    numbers::CLIENT_NAME,
-    numbers::LOCATION_DOMAIN,
-    numbers::SESSION_ID,
+    n::ZONE,
+    n::ON_BEHALF_OF,
+    n::CLIENT_NAME,
+    n::LOCATION_DOMAIN,
+    n::SESSION_ID,
 ];
 
 /// Registers that describe one key of a claim and its mode.
 const OF_ONE_KEY: &[u16] = &[
-    numbers::LOCK_NAME,
-    numbers::KEY_VALUES,
-    numbers::LOCK_MODE,
-    numbers::PERMITS,
-    numbers::CAPACITY,
+    n::LOCK_NAME,
+    n::KEY_VALUES,
+    n::LOCK_MODE,
+    n::PERMITS,
+    n::CAPACITY,
 ];
 
 /// Why the registers do not suit a command.
@@ -41,6 +40,12 @@ pub struct RegisterError {
     pub number: u16,
     /// The problem, for people.
     pub what: &'static str,
+}
+
+impl RegisterError {
+    pub(super) const fn new(code: Code, number: u16, what: &'static str) -> Self {
+        Self { code, number, what }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -83,15 +88,15 @@ impl Registers {
         } else {
             self.set.push((command.number, value));
             assert!(
-                self.set.len() <= numbers::ALL.len(),
+                self.set.len() <= n::ALL.len(),
                 "only known registers are set, each once"
             );
         }
     }
 
     /// Makes the next command that executes on this stream fail.
-    pub(super) fn spoil(&mut self, code: Code, number: u16, what: &'static str) {
-        self.bad.get_or_insert(RegisterError { code, number, what });
+    pub(super) fn spoil(&mut self, bad: RegisterError) {
+        self.bad.get_or_insert(bad);
     }
 
     /// The problem that makes the next command fail, if there is one.
@@ -115,8 +120,7 @@ impl Registers {
 
     /// Clears the registers of a row, except for the request that the answer belongs to.
     pub(super) fn clear_row(&mut self) {
-        self.set
-            .retain(|(number, _)| *number == numbers::REQUEST_ID);
+        self.set.retain(|(number, _)| *number == n::REQUEST_ID);
         self.parts.clear();
     }
 
@@ -129,8 +133,8 @@ impl Registers {
         match self.value(number) {
             Some(Value::Int(value)) => Some(*value),
             // The ttl may be in seconds.
-            None if number == numbers::TTL_MS => {
-                let seconds = self.int(numbers::EXPIRE_SECONDS);
+            None if number == n::TTL_MS => {
+                let seconds = self.int(n::EXPIRE_SECONDS);
                 seconds.map(|seconds| seconds.saturating_mul(1000))
             }
             Some(Value::Bytes16(_) | Value::Bytes32(_) | Value::Text(_)) | None => None,
@@ -177,26 +181,33 @@ impl Registers {
 
     /// The request's identifier. Zero if the client named none.
     pub(super) fn request_id(&self) -> RequestId {
-        let bytes = self.bytes16(numbers::REQUEST_ID).unwrap_or_default();
+        let bytes = self.bytes16(n::REQUEST_ID).unwrap_or_default();
         RequestId::new(u128::from_be_bytes(bytes))
     }
 
     /// The permits if they are set, and otherwise the mode. The default is exclusive.
     pub(super) fn mode(&self) -> Result<Mode, RegisterError> {
-        let mode = self.int(numbers::LOCK_MODE);
-        let Some(n) = self.int(numbers::PERMITS) else {
-            if self.int(numbers::CAPACITY).is_some() {
-                return Err(missing(numbers::PERMITS));
+        let Some(permits) = self.int(n::PERMITS) else {
+            if self.int(n::CAPACITY).is_some() {
+                return Err(missing(n::PERMITS));
             }
-            return classical(mode);
+            return Ok(match self.int(n::LOCK_MODE) {
+                None | Some(0) => Mode::Exclusive,
+                Some(1) => Mode::Shared,
+                Some(2) => Mode::Null,
+                Some(3) => Mode::ConcurrentRead,
+                Some(4) => Mode::ConcurrentWrite,
+                Some(5) => Mode::ProtectedWrite,
+                Some(_) => return Err(bad_value(n::LOCK_MODE, "no such mode")),
+            });
         };
-        if mode.is_some() {
+        if self.int(n::LOCK_MODE).is_some() {
             let what = "give a mode or permits, not both";
-            return Err(bad_value(numbers::PERMITS, what));
+            return Err(bad_value(n::PERMITS, what));
         }
         Ok(Mode::Permits {
-            n: u32::try_from(n).unwrap_or(u32::MAX),
-            capacity: Field::get(self, numbers::CAPACITY)?,
+            n: u32::try_from(permits).unwrap_or(u32::MAX),
+            capacity: Field::get(self, n::CAPACITY)?,
         })
     }
 
@@ -242,43 +253,21 @@ impl Registers {
 
     /// The key of the lock, from a path or from the canonical bytes of its pairs.
     pub(super) fn key(&self) -> Result<Key, RegisterError> {
-        let (name, pairs) = (
-            self.text(numbers::LOCK_NAME),
-            self.text(numbers::KEY_VALUES),
-        );
-        match (name, pairs) {
+        match (self.text(n::LOCK_NAME), self.text(n::KEY_VALUES)) {
             (Some(name), None) => {
                 let path = core::str::from_utf8(&name).ok();
                 let key = path.and_then(|path| Key::from_path(path).ok());
-                key.ok_or(bad_value(
-                    numbers::LOCK_NAME,
-                    "a path of 1 to 1024 bytes of UTF-8 was expected",
-                ))
+                let what = "a path of 1 to 1024 bytes of UTF-8 was expected";
+                key.ok_or(bad_value(n::LOCK_NAME, what))
             }
             (None, Some(pairs)) => Key::parse(pairs).map_err(|_| {
                 let what = "the canonical bytes of pairs were expected";
-                bad_value(numbers::KEY_VALUES, what)
+                bad_value(n::KEY_VALUES, what)
             }),
-            (Some(_), Some(_)) => Err(bad_value(
-                numbers::KEY_VALUES,
-                "give a name or pairs, not both",
-            )),
-            (None, None) => Err(missing(numbers::LOCK_NAME)),
+            (Some(_), Some(_)) => Err(bad_value(n::KEY_VALUES, "give a name or pairs, not both")),
+            (None, None) => Err(missing(n::LOCK_NAME)),
         }
     }
-}
-
-/// The mode with this number. The default is exclusive.
-const fn classical(mode: Option<u64>) -> Result<Mode, RegisterError> {
-    Ok(match mode {
-        None | Some(0) => Mode::Exclusive,
-        Some(1) => Mode::Shared,
-        Some(2) => Mode::Null,
-        Some(3) => Mode::ConcurrentRead,
-        Some(4) => Mode::ConcurrentWrite,
-        Some(5) => Mode::ProtectedWrite,
-        Some(_) => return Err(bad_value(numbers::LOCK_MODE, "no such mode")),
-    })
 }
 
 const fn no_claim(why: PartsError) -> RegisterError {
@@ -288,21 +277,13 @@ const fn no_claim(why: PartsError) -> RegisterError {
         PartsError::TooMany { .. } => "a claim can name at most 64 locks",
         PartsError::TooLong { .. } => "the names of a claim's locks can have at most 16 KiB",
     };
-    bad_value(numbers::ADD_KEY, what)
+    bad_value(n::ADD_KEY, what)
 }
 
 pub(super) const fn missing(number: u16) -> RegisterError {
-    RegisterError {
-        code: codes::MISSING,
-        number,
-        what: "a register was not set",
-    }
+    RegisterError::new(codes::MISSING, number, "a register was not set")
 }
 
 pub(super) const fn bad_value(number: u16, what: &'static str) -> RegisterError {
-    RegisterError {
-        code: codes::BAD_VALUE,
-        number,
-        what,
-    }
+    RegisterError::new(codes::BAD_VALUE, number, what)
 }

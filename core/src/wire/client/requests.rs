@@ -32,7 +32,7 @@ schema! { native_asks [messages!] {
             = key:LOCK_NAME fence:FENCE after_ms:{LOCK_WAIT_TIMEOUT_MS or 0} cause:REASON;
         KILL_SESSION Kill(Kill { session, cause }) = session:OTHER_SESSION HARD cause:REASON;
         SERVERS Servers {} = ;
-        // `Caller::authenticate` writes the API key with it.
+        // `ClientConnection::authenticate` writes the API key with it.
         AUTHENTICATE Me {} = ;
     }
     Ask: put_ask(out), ask(registers, execute);
@@ -97,11 +97,8 @@ messages! {
     get {
         n::WATCH => Query::Events(recall(registers)?),
         number => {
-            return Err(RegisterError {
-                code: codes::INVALID_COMMAND,
-                number,
-                what: "this server does not know the command",
-            });
+            let what = "this server does not know the command";
+            return Err(RegisterError::new(codes::INVALID_COMMAND, number, what));
         }
     }
 }
@@ -170,13 +167,13 @@ pub(super) fn read(
     };
     let ask = plain(registers, execute)?;
     let client = client(registers, matches!(ask, Ask::Acquire(_)))?;
-    let trace = registers.bytes16(n::TRACE).map(trace);
+    let trace = registers.bytes16(n::TRACE).map_or(0, u128::from_be_bytes);
     Ok(Request {
         zone,
         principal: Principal::default(),
         on_behalf_of: other_user(registers),
         client,
-        trace: trace.unwrap_or_default(),
+        trace: TraceId(trace),
         from: None,
         ask: if elsewhere {
             let zone = registers.text(n::ZONE).unwrap_or_default();
@@ -192,10 +189,6 @@ pub(super) fn read(
 fn other_user(registers: &Registers) -> Option<Box<str>> {
     let name = registers.text(n::ON_BEHALF_OF)?;
     (!name.is_empty()).then(|| String::from_utf8_lossy(&name).into())
-}
-
-const fn trace(bytes: [u8; 16]) -> TraceId {
-    TraceId(u128::from_be_bytes(bytes))
 }
 
 /// The command that `EXPLAIN` asks about.
@@ -231,11 +224,8 @@ fn zone(registers: &Registers, shared: &Shared) -> Result<ZoneId, RegisterError>
     };
     let name = core::str::from_utf8(&name).ok();
     let zone = name.and_then(|name| shared.zone_named(name));
-    zone.ok_or(RegisterError {
-        code: codes::UNKNOWN_ZONE,
-        number: n::ZONE,
-        what: "there is no such zone",
-    })
+    let what = "there is no such zone";
+    zone.ok_or(RegisterError::new(codes::UNKNOWN_ZONE, n::ZONE, what))
 }
 
 /// How the server recognizes a retry: by its number in the session, or otherwise by its identifier.

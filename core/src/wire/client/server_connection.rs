@@ -1,12 +1,9 @@
 //! The server's half of a connection: decodes requests, and encodes replies.
 
-use super::answers;
-use super::answers::To;
+use super::answers::{self, To};
 use super::fields::Field;
-use super::numbers as n;
-use super::numbers::Kind;
-use super::registers;
-use super::registers::{RegisterError, Registers};
+use super::numbers::{self as n, Kind};
+use super::registers::{self, RegisterError, Registers};
 use super::requests;
 use super::{Command, Param, REQUESTS_MAX, SESSIONS_MAX, STREAMS_MAX, StreamError, lex};
 use crate::config::{Config, KeyHash, Principal};
@@ -140,20 +137,16 @@ impl ServerConnection {
         asked: &mut Vec<Asked>,
         out: &mut BytesMut,
     ) -> Result<(), StreamError> {
-        let mut at = 0;
-        let read = loop {
-            match lex(bytes.get(at..).unwrap_or_default()) {
-                Ok(Some((command, len))) => {
-                    at += len;
-                    if let Err(error) = self.take(config, command, asked, out) {
-                        break Err(error);
-                    }
-                }
-                Ok(None) => break Ok(()),
-                Err(error) => break Err(error),
+        let mut rest = bytes.as_ref();
+        let mut take_all = || {
+            while let Some((command, len)) = lex(rest)? {
+                rest.advance(len);
+                self.take(config, command, asked, out)?;
             }
+            Ok(())
         };
-        bytes.advance(at);
+        let read = take_all();
+        bytes.advance(bytes.len() - rest.len());
         if let Err(error) = read {
             answers::put_stream_error(out, self.to(), error);
         }
@@ -251,21 +244,15 @@ impl ServerConnection {
             self.stream = found;
             return Ok(());
         }
-        let unsupported = RegisterError {
-            code: codes::UNSUPPORTED,
-            number,
-            what: "this version does not serve it",
-        };
+        let what = "this version does not serve it";
+        let unsupported = RegisterError::new(codes::UNSUPPORTED, number, what);
         match (n::kind(number), command.param) {
             (Some(Kind::Reserved), Param::Nothing) => {
                 answers::put_bad(out, self.to(), number, unsupported);
                 self.registers().clear_claim();
             }
-            (Some(Kind::Reserved), _) => {
-                // A claim must not be granted without a part that this version cannot read.
-                let RegisterError { code, number, what } = unsupported;
-                self.registers().spoil(code, number, what);
-            }
+            // A claim must not be granted without a part that this version cannot read.
+            (Some(Kind::Reserved), _) => self.registers().spoil(unsupported),
             (_, Param::Nothing) => self.execute(config, number, asked, out),
             (Some(_), _) => self.registers().set(command),
             (None, _) => self.skipped += 1,
@@ -283,7 +270,7 @@ impl ServerConnection {
         if execute == n::ADD_KEY {
             let registers = self.registers();
             if let Err(bad) = registers.add_part() {
-                registers.spoil(bad.code, bad.number, bad.what);
+                registers.spoil(bad);
             }
             return;
         }
@@ -306,11 +293,8 @@ impl ServerConnection {
     fn greet(&mut self, config: &Config, to: To, out: &mut BytesMut) {
         let meant = self.registers().bytes16(n::CLUSTER_ID);
         if meant.is_some_and(|meant| meant != config.cluster().0) {
-            let bad = RegisterError {
-                code: codes::WRONG_CLUSTER,
-                number: n::CLUSTER_ID,
-                what: "this server belongs to another cluster",
-            };
+            let what = "this server belongs to another cluster";
+            let bad = RegisterError::new(codes::WRONG_CLUSTER, n::CLUSTER_ID, what);
             answers::put_bad(out, to, n::HELLO, bad);
         } else {
             answers::put_hello(out, to, config);
@@ -322,11 +306,7 @@ impl ServerConnection {
         let mut request = requests::read(self.registers(), config.shared(), execute, hides)?;
         if self.open.len() >= REQUESTS_MAX {
             let what = "too many requests of this connection are waiting for an answer";
-            return Err(RegisterError {
-                code: codes::BUSY,
-                number: execute,
-                what,
-            });
+            return Err(RegisterError::new(codes::BUSY, execute, what));
         }
         self.check_session(&request, execute)?;
         if execute == n::AUTHENTICATE {
@@ -363,20 +343,19 @@ impl ServerConnection {
     fn check_session(&self, request: &Request, execute: u16) -> Result<(), RegisterError> {
         let ask = request.ask.inner();
         if proves_session(ask) && self.sessions() >= SESSIONS_MAX {
-            return Err(RegisterError {
-                code: codes::BUSY,
-                number: execute,
-                what: "a connection has at most 64 sessions",
-            });
+            let what = "a connection has at most 64 sessions";
+            return Err(RegisterError::new(codes::BUSY, execute, what));
         }
         let session = ask.session().filter(|_| !proves_session(ask));
-        match session.or(request.client.session()) {
-            Some(session) if !self.proved.contains(&session) => Err(RegisterError {
-                code: codes::UNPROVED_SESSION,
-                number: n::SESSION_ID,
-                what: "open or resume the session on this connection first",
-            }),
-            Some(_) | None => Ok(()),
+        let session = session.or(request.client.session());
+        if session.is_some_and(|session| !self.proved.contains(&session)) {
+            let what = "open or resume the session on this connection first";
+            return Err(RegisterError::new(
+                codes::UNPROVED_SESSION,
+                n::SESSION_ID,
+                what,
+            ));
         }
+        Ok(())
     }
 }

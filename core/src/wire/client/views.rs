@@ -1,12 +1,12 @@
 //! Encodes the state of locks in answers.
 
-use super::fields::{Field, Fields};
+use super::fields::{Field, Fields, put_rows};
 use super::numbers as n;
 use super::registers::{RegisterError, Registers};
 use super::{put_execute, put_int};
 use crate::machine::answer::Blocker;
 use crate::query::{HolderView, LockView, PlaceView, Verdict, WaiterView};
-use bytes::{BufMut, BytesMut};
+use bytes::BytesMut;
 
 fields! {
     HolderView {
@@ -56,11 +56,9 @@ impl HolderRow {
 }
 
 pub(super) fn put_lock(out: &mut BytesMut, lock: &LockView) {
-    lock.holders
-        .iter()
-        .for_each(|holder| put_holder(out, holder));
-    put_blockers(out, &lock.delays);
-    put_waiters(out, &lock.waiters);
+    put_rows(out, &lock.holders, n::HOLDER_ROW);
+    put_rows(out, &lock.delays, n::HOLDER_ROW);
+    put_rows(out, &lock.waiters, n::WAITER_ROW);
     lock.key.put(out, n::LOCK_NAME);
     put_int(out, n::WAITERS, lock.waiting);
     lock.card.put(out, n::CARD_VERSION);
@@ -70,25 +68,10 @@ pub(super) fn put_lock(out: &mut BytesMut, lock: &LockView) {
 /// Writes a verdict: the holder's row if the grant holds, then the lock, the fence, and the highest
 /// fence that holds the lock.
 pub(super) fn put_verdict(out: &mut BytesMut, verdict: &Verdict) {
-    verdict
-        .held
-        .iter()
-        .for_each(|holder| put_holder(out, holder));
+    put_rows(out, verdict.held.as_slice(), n::HOLDER_ROW);
     verdict.key.put(out, n::LOCK_NAME);
     verdict.fence.put(out, n::FENCE);
     verdict.highest.put(out, n::HIGHEST_FENCE);
-}
-
-fn put_holder(out: &mut BytesMut, view: &HolderView) {
-    view.put_fields(out);
-    put_execute(out, n::HOLDER_ROW);
-}
-
-fn put_waiters(out: &mut BytesMut, waiters: &[WaiterView]) {
-    for waiter in waiters {
-        waiter.put_fields(out);
-        put_execute(out, n::WAITER_ROW);
-    }
 }
 
 /// Writes the position of a waiting claim, or nothing if it does not wait any more.
@@ -96,15 +79,8 @@ pub(super) fn put_standing(out: &mut BytesMut, place: Option<&PlaceView>) {
     let Some(place) = place else {
         return;
     };
-    put_waiters(out, &place.ahead);
+    put_rows(out, &place.ahead, n::WAITER_ROW);
     place.ticket.put(out, n::TICKET);
     place.position.put(out, n::POSITION);
     place.eta_ms.put(out, n::ETA_MS);
-}
-
-pub(super) fn put_blockers<B: BufMut>(out: &mut B, by: &[Blocker]) {
-    for blocker in by {
-        blocker.put_fields(out);
-        put_execute(out, n::HOLDER_ROW);
-    }
 }

@@ -1,9 +1,10 @@
 //! The encoding of messages. A message has a head of plain numbers, followed by the raw bytes of
 //! entries and commands, whose lengths the head lists.
 //!
-//! The head is postcard: the number of the message, then its fields in the order that [`Head`] has.
-//! The order of the fields and variants of the types in it is part of the format, too. Slots,
-//! rounds and epochs are below 2^62, or the frame is refused. [`Message`] tells what each message means.
+//! The head is postcard: the number of the message, then its fields in the order of its row in
+//! `heads!`. The order of the fields and variants of their types is part of the format, too. Slots,
+//! rounds and epochs are below 2^62, or the frame is refused. [`Message`] tells what each message
+//! means.
 
 use super::{FrameError, ends_at};
 use crate::config::ConfigVersion;
@@ -23,147 +24,101 @@ use serde::{Deserialize, Serialize};
 /// The most parts of one message. Every list below is checked against it while it is read.
 const PARTS_MAX: usize = PROPOSALS_MAX;
 
-
 /// The length of a part.
 type Len = u32;
+/// Of each entry its slot, its ballot, and its length.
 type ReportList = List<(Slot, Ballot, Len)>;
+/// Of each command its number, its trace id or 0, and its length.
+type ProposalList = List<(u64, TraceId, Len)>;
 
-// The order of the variants is their number on the wire, from 0. New ones go to the end.
-/// The head of a message. Each variant names its fields in their order; a length is that of a raw part.
-#[derive(Serialize, Deserialize)]
-pub(super) enum Head {
-    /// Round, leader heard, last decided slot, mark of the configuration applied; last slot applied and the
-    /// digest of the state there, if the sender keeps locks.
-    Ping(u64, Beat, Slot, ConfigVersion, Option<Digest>),
-    /// Round, promised ballot, leader heard, last decided slot, clock in ns, fitness.
-    Pong(u64, Ballot, Beat, Slot, u64, Fitness),
-    /// Ballot, last decided slot.
-    PreVote(Ballot, Slot),
-    /// Ballot, whether it is granted, promised ballot.
-    PreVoteReply(Ballot, bool, Ballot),
-    /// Ballot, first slot wanted, whether more promises may come.
-    Prepare(Ballot, Option<Slot>, bool),
-    /// Ballot, first slot of this part, first slot of the next part, last decided slot, time heard, latest start of a
-    /// leader in the log; slot, ballot and length of each entry.
-    Promise(
-        Ballot,
-        Slot,
-        Option<Slot>,
-        Slot,
-        TimeHeard,
-        Start,
-        ReportList,
-    ),
-    /// Ballot, base, first slot, last slot to commit, length of each entry.
-    Accept(Ballot, Slot, Slot, Slot, List<Len>),
-    /// Ballot, last slot accepted.
-    Accepted(Ballot, Slot),
-    /// Ballot, promised ballot, first slot that is missing.
-    Nack(Ballot, Ballot, Slot),
-    /// First slot wanted.
-    CatchUp(Slot),
-    /// First slot, last decided slot, length of each entry.
-    Decided(Slot, Slot, List<Len>),
-    /// Number of the read.
-    ReadIndex(u64),
-    /// Number of the read, slot to apply first, agreed time.
-    ReadAt(u64, Slot, ClusterTime),
-    /// Of each command its number, its trace id or 0, and its length.
-    Forward(List<(u64, TraceId, Len)>),
-    /// Reason, numbers of the commands.
-    Refuse(Refused, List<u64>),
-    /// Slot and hash of the snapshot, number of its chunks.
-    SnapshotOffer(SnapshotId, u32),
-    /// Slot and hash of the snapshot, index of the chunk.
-    SnapshotGet(SnapshotId, u32),
-    /// Slot and hash of the snapshot, index of the chunk, length.
-    SnapshotChunk(SnapshotId, u32, Len),
-    /// The next leader, if one is named.
-    HandOver(Option<NodeId>),
-    /// Ballot of the leader.
-    TakeOver(Ballot),
-    /// Ballot of the leader, promised ballot.
-    Outranked(Ballot, Ballot),
-    /// The slot that the snapshot must cover.
-    SnapshotWish(Slot),
+/// Defines the head of each message, and both conversions. A row names the fields that the head has
+/// as they are. After `+` follows a list or raw bytes, with the type that stands for them in the
+/// head. The methods of [`Sending`] and [`Parts`] with the name of that field convert them.
+macro_rules! heads {
+    ($($variant:ident($($field:ident: $type:ty),*) $(+ $last:ident: $listed:ty)?;)*) => {
+        /// The head of a message.
+        #[derive(Serialize, Deserialize)]
+        pub(super) enum Head {
+            $($variant($($type,)* $($listed)?),)*
+        }
+
+        impl Head {
+            /// The head of `message`. Its raw bytes are added to `parts` without a copy.
+            pub(super) fn of(message: &Message, parts: &mut Sending) -> Self {
+                match message {
+                    $(Message::$variant { $($field,)* $($last)? } => {
+                        Self::$variant($(*$field,)* $(parts.$last($last))?)
+                    })*
+                }
+            }
+
+            /// Decodes the message. Its raw bytes are slices of the frame.
+            pub(super) fn message(self, parts: &mut Parts<'_>) -> Result<Message, FrameError> {
+                Ok(match self {
+                    $(Self::$variant($($field,)* $($last)?) => {
+                        Message::$variant { $($field,)* $($last: parts.$last($last)?)? }
+                    })*
+                })
+            }
+        }
+    };
 }
 
+// The order of the rows is their number on the wire, from 0. New ones go to the end.
+heads! {
+    Ping(round: u64, beat: Beat, decided: Slot, mark: ConfigVersion, digest: Option<Digest>);
+    Pong(round: u64, promised: Ballot, beat: Beat, decided: Slot, clock_ns: u64, fitness: Fitness);
+    PreVote(ballot: Ballot, decided: Slot);
+    PreVoteReply(ballot: Ballot, granted: bool, promised: Ballot);
+    Prepare(ballot: Ballot, from: Option<Slot>, goes_on: bool);
+    Promise(
+        ballot: Ballot, first: Slot, next: Option<Slot>, decided: Slot, heard: TimeHeard,
+        started: Start
+    ) + reports: ReportList;
+    Accept(ballot: Ballot, base: Slot, first: Slot, commit: Slot) + entries: List<Len>;
+    Accepted(ballot: Ballot, upto: Slot);
+    Nack(ballot: Ballot, promised: Ballot, want: Slot);
+    CatchUp(from: Slot);
+    Decided(first: Slot, decided: Slot) + entries: List<Len>;
+    ReadIndex(nonce: u64);
+    ReadAt(nonce: u64, slot: Slot, stamp: ClusterTime);
+    Forward() + proposals: ProposalList;
+    Refuse(reason: Refused) + numbers: List<u64>;
+    SnapshotOffer(id: SnapshotId, chunks: u32);
+    SnapshotGet(id: SnapshotId, index: u32);
+    SnapshotChunk(id: SnapshotId, index: u32) + bytes: Len;
+    HandOver(to: Option<NodeId>);
+    TakeOver(ballot: Ballot);
+    Outranked(ballot: Ballot, promised: Ballot);
+    SnapshotWish(from: Slot);
+}
 
-// One message per line reads best as a table.
-#[rustfmt::skip]
-impl Head {
-    /// The head of `message`. Its raw bytes are added to `parts` without a copy.
-    pub(super) fn of(message: &Message, parts: &mut Vec<Bytes>) -> Self {
-        use Message as M;
-        match message {
-            M::Ping { round, beat, decided, mark, digest } => Self::Ping(*round, *beat, *decided, *mark, *digest),
-            M::Pong { round, promised, beat, decided, clock_ns, fitness } => {
-                Self::Pong(*round, *promised, *beat, *decided, *clock_ns, *fitness)
-            }
-            M::PreVote { ballot, decided } => Self::PreVote(*ballot, *decided),
-            M::PreVoteReply { ballot, granted, promised } => Self::PreVoteReply(*ballot, *granted, *promised),
-            M::Prepare { ballot, from, goes_on } => Self::Prepare(*ballot, *from, *goes_on),
-            M::Promise { ballot, first, next, decided, heard, started, reports } => {
-                let report = |report: &Report| (report.slot, report.ballot, push(parts, report.entry.bytes()));
-                Self::Promise(*ballot, *first, *next, *decided, *heard, *started, List::of(reports.iter().map(report)))
-            }
-            M::Accept { ballot, base, first, entries, commit } => {
-                Self::Accept(*ballot, *base, *first, *commit, entry_list(entries, parts))
-            }
-            M::Accepted { ballot, upto } => Self::Accepted(*ballot, *upto),
-            M::Nack { ballot, promised, want } => Self::Nack(*ballot, *promised, *want),
-            M::CatchUp { from } => Self::CatchUp(*from),
-            M::Decided { first, entries, decided } => Self::Decided(*first, *decided, entry_list(entries, parts)),
-            M::ReadIndex { nonce } => Self::ReadIndex(*nonce),
-            M::ReadAt { nonce, slot, stamp } => Self::ReadAt(*nonce, *slot, *stamp),
-            M::Forward { proposals } => {
-                let proposal = |one: &Proposal| (one.number, one.trace, push(parts, &one.command));
-                Self::Forward(List::of(proposals.iter().map(proposal)))
-            }
-            M::SnapshotOffer { id, chunks } => Self::SnapshotOffer(*id, *chunks),
-            M::HandOver { to } => Self::HandOver(*to),
-            M::TakeOver { ballot } => Self::TakeOver(*ballot),
-            M::Outranked { ballot, promised } => Self::Outranked(*ballot, *promised),
-            M::SnapshotWish { from } => Self::SnapshotWish(*from),
-            M::SnapshotGet { id, index } => Self::SnapshotGet(*id, *index),
-            M::SnapshotChunk { id, index, bytes } => Self::SnapshotChunk(*id, *index, push(parts, bytes)),
-            M::Refuse { numbers, reason } => Self::Refuse(*reason, List::of(numbers.iter().copied())),
-        }
+/// Gathers the parts of a frame in order.
+#[derive(Default)]
+pub(super) struct Sending(pub(super) Vec<Bytes>);
+
+impl Sending {
+    fn bytes(&mut self, bytes: &Bytes) -> Len {
+        self.0.push(bytes.clone());
+        Len::try_from(bytes.len()).expect("a part is smaller than a frame")
     }
 
-    /// Decodes the message. Its raw bytes are slices of the frame.
-    pub(super) fn message(self, parts: &mut Parts<'_>) -> Result<Message, FrameError> {
-        use Message as M;
-        Ok(match self {
-            Self::Ping(round, beat, decided, mark, digest) => M::Ping { round, beat, decided, mark, digest },
-            Self::Pong(round, promised, beat, decided, clock_ns, fitness) => {
-                M::Pong { round, promised, beat, decided, clock_ns, fitness }
-            }
-            Self::PreVote(ballot, decided) => M::PreVote { ballot, decided },
-            Self::PreVoteReply(ballot, granted, promised) => M::PreVoteReply { ballot, granted, promised },
-            Self::Prepare(ballot, from, goes_on) => M::Prepare { ballot, from, goes_on },
-            Self::Promise(ballot, first, next, decided, heard, started, list) => {
-                M::Promise { ballot, first, next, decided, heard, started, reports: parts.reports(list)? }
-            }
-            Self::Accept(ballot, base, first, commit, list) => {
-                M::Accept { ballot, base, first, entries: parts.entries(list)?, commit }
-            }
-            Self::Accepted(ballot, upto) => M::Accepted { ballot, upto },
-            Self::Nack(ballot, promised, want) => M::Nack { ballot, promised, want },
-            Self::CatchUp(from) => M::CatchUp { from },
-            Self::Decided(first, decided, list) => M::Decided { first, entries: parts.entries(list)?, decided },
-            Self::ReadIndex(nonce) => M::ReadIndex { nonce },
-            Self::ReadAt(nonce, slot, stamp) => M::ReadAt { nonce, slot, stamp },
-            Self::Forward(list) => M::Forward { proposals: parts.proposals(list)? },
-            Self::SnapshotOffer(id, chunks) => M::SnapshotOffer { id, chunks },
-            Self::HandOver(to) => M::HandOver { to },
-            Self::TakeOver(ballot) => M::TakeOver { ballot },
-            Self::Outranked(ballot, promised) => M::Outranked { ballot, promised },
-            Self::SnapshotWish(from) => M::SnapshotWish { from },
-            Self::SnapshotGet(id, index) => M::SnapshotGet { id, index },
-            Self::SnapshotChunk(id, index, len) => M::SnapshotChunk { id, index, bytes: parts.take(len)? },
-            Self::Refuse(reason, list) => M::Refuse { numbers: list.0, reason },
-        })
+    fn entries(&mut self, entries: &[Entry]) -> List<Len> {
+        List::of(entries.iter().map(|entry| self.bytes(entry.bytes())))
+    }
+
+    fn reports(&mut self, reports: &[Report]) -> ReportList {
+        let report = |one: &Report| (one.slot, one.ballot, self.bytes(one.entry.bytes()));
+        List::of(reports.iter().map(report))
+    }
+
+    fn proposals(&mut self, proposals: &[Proposal]) -> ProposalList {
+        let proposal = |one: &Proposal| (one.number, one.trace, self.bytes(&one.command));
+        List::of(proposals.iter().map(proposal))
+    }
+
+    fn numbers(&self, numbers: &[u64]) -> List<u64> {
+        List::of(numbers.iter().copied())
     }
 }
 
@@ -178,7 +133,7 @@ impl<'a> Parts<'a> {
         Self { frame, at }
     }
 
-    fn take(&mut self, len: Len) -> Result<Bytes, FrameError> {
+    fn bytes(&mut self, len: Len) -> Result<Bytes, FrameError> {
         let found = self.frame.len();
         let expected = usize::try_from(len).map_or(usize::MAX, |len| self.at.saturating_add(len));
         if expected > found {
@@ -191,7 +146,7 @@ impl<'a> Parts<'a> {
 
     fn entry(&mut self, len: Len) -> Result<Entry, FrameError> {
         let offset = self.at;
-        Entry::parse(self.take(len)?).map_err(|error| FrameError::Entry { offset, error })
+        Entry::parse(self.bytes(len)?).map_err(|error| FrameError::Entry { offset, error })
     }
 
     fn entries(&mut self, list: List<Len>) -> Result<Vec<Entry>, FrameError> {
@@ -209,9 +164,9 @@ impl<'a> Parts<'a> {
         list.0.into_iter().map(report).collect()
     }
 
-    fn proposals(&mut self, list: List<(u64, TraceId, Len)>) -> Result<Vec<Proposal>, FrameError> {
+    fn proposals(&mut self, list: ProposalList) -> Result<Vec<Proposal>, FrameError> {
         let proposal = |(number, trace, len)| {
-            let command = self.take(len)?;
+            let command = self.bytes(len)?;
             Ok(Proposal {
                 number,
                 command,
@@ -221,24 +176,15 @@ impl<'a> Parts<'a> {
         list.0.into_iter().map(proposal).collect()
     }
 
+    fn numbers(&self, list: List<u64>) -> Result<Vec<u64>, FrameError> {
+        Ok(list.0)
+    }
+
     /// Checks that nothing follows the last part.
     pub(super) fn finish(self) -> Result<(), FrameError> {
         ends_at(self.at, self.frame.len())
     }
 }
-
-fn push(parts: &mut Vec<Bytes>, bytes: &Bytes) -> Len {
-parts.push(bytes.clone());
-Len::try_from(bytes.len()).expect("a part is smaller than a frame")
-}
-
-fn entry_list(entries: &[Entry], parts: &mut Vec<Bytes>) -> List<Len> {
-    List::of(entries.iter().map(|entry| push(parts, entry.bytes())))
-}
-
-
-
-
 
 /// A list with at most [`PARTS_MAX`] items. Reading stops at a longer one, whatever its length
 /// field states.

@@ -35,23 +35,6 @@ pub struct Hello {
     pub mark: ConfigVersion,
 }
 
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(super) struct HelloForm(
-    u8,
-    ClusterId,
-    NodeId,
-    NodeId,
-    Incarnation,
-    Boot,
-    Epoch,
-    ConfigVersion,
-);
-
-/// The encoding of a founding message.
-pub(super) type WordForm<S> = (u8, ClusterId, u64, NodeId, NodeId, Incarnation, S);
-
-
-
 /// The header of a frame with a founding message. There is no epoch and no start at that time.
 pub fn founding_header(word: &BootstrapMessage) -> Header {
     Header {
@@ -65,8 +48,6 @@ pub fn founding_header(word: &BootstrapMessage) -> Header {
 }
 
 impl Hello {
-
-
     /// The header that all frames of this sender must have.
     pub fn header(&self) -> Header {
         Header {
@@ -195,7 +176,12 @@ pub struct PeerHandshake {
 impl PeerHandshake {
     /// Creates it for the server that `config` names as itself.
     pub const fn new(config: Config, incarnation: Incarnation, boot: Boot) -> Self {
-        Self { config, incarnation, boot, known: BTreeMap::new() }
+        Self {
+            config,
+            incarnation,
+            boot,
+            known: BTreeMap::new(),
+        }
     }
 
     /// Takes a new version of the shared configuration, and forgets removed members.
