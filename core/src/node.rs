@@ -35,15 +35,11 @@ mod watches;
 
 pub use proof::{Proofs, Second, Secrets};
 
-use crate::config::Config;
-use crate::config::Shared;
+use crate::config::{Config, Shared};
 use crate::ids::{Ballot, Boot, Fence, NodeId, Seed, Slot, ZoneId};
 use crate::limits;
-use crate::machine;
-use crate::machine::Form;
-use crate::machine::Machine;
-use crate::machine::codec;
 use crate::machine::level::Level;
+use crate::machine::{self, Form, Machine, codec};
 use crate::replica::message::Message;
 use crate::replica::record::Recovered;
 pub use crate::replica::{Bounds, Load, Window};
@@ -65,7 +61,7 @@ use pending::Pending;
 use rates::{Alarms, Rates};
 use readiness::Peers;
 use reads::Reads;
-use snapshots::{Part, Restored, Snapshots};
+use snapshots::{Restored, Snapshots};
 use watches::Watches;
 
 /// One server: consensus, locks and sessions together.
@@ -323,23 +319,18 @@ impl Node {
 
     /// When the host must give [`Input::Tick`], if no other input comes earlier.
     pub fn wake_at(&self) -> Option<HostTime> {
-        let replica = self.replica.wake_at();
-        let pending = self.pending.wake_at().unwrap_or(HostTime::MAX);
-        let reads = self.reads.wake_at().unwrap_or(HostTime::MAX);
-        let (disk_reads, snapshots) = (self.disk_reads.wake_at(), self.snapshots.wake_at());
-        let (digests, watches) = (self.digests.wake_at(), self.watches.wake_at());
         let others = [
-            disk_reads,
-            snapshots,
-            digests,
-            watches,
+            self.pending.wake_at(),
+            self.reads.wake_at(),
+            self.disk_reads.wake_at(),
+            self.snapshots.wake_at(),
+            self.digests.wake_at(),
+            self.watches.wake_at(),
             self.levels_wake_at(),
+            self.expiry_wake_at(),
         ];
-        let others = others.into_iter().flatten().min();
-        let others = others.unwrap_or(HostTime::MAX);
-        let wake = replica.min(pending).min(reads).min(others);
-        let wake = wake.min(self.expiry_wake_at());
-        (!self.halted).then_some(wake)
+        let others = others.into_iter().flatten();
+        (!self.halted).then(|| others.fold(self.replica.wake_at(), HostTime::min))
     }
 
     /// The state of this server as it knows it.
@@ -496,6 +487,7 @@ impl Node {
     }
 
     fn perform(&mut self, effect: Effect, effects: &mut Vec<Effect>, out: &mut Vec<Output>) {
+        let mut report = |event| out.push(Output::Event(event));
         match effect {
             Effect::Send { to, message, until } => {
                 self.outbox.until(until, Output::Send { to, message }, out);
@@ -506,57 +498,36 @@ impl Node {
             }
             Effect::Load { peer, from } => self.disk_reads.want_entries(peer, from),
             Effect::LoadChunk { peer, id, index } => self.disk_reads.want_chunk(peer, id, index),
-            Effect::Receive {
-                from,
-                id,
-                index,
-                chunks,
-                bytes,
-            } => {
-                let part = Part {
-                    from,
-                    id,
-                    index,
-                    chunks,
-                    bytes,
-                };
-                self.receive(part, out);
-            }
+            Effect::Receive(chunk) => self.receive(chunk, out),
             Effect::Abandon { id } => self.abandon(id, out),
             Effect::Refused { numbers, reason } => self.refused(&numbers, reason, out),
             Effect::Unsent { numbers } => self.pending.unsent(&numbers),
             Effect::ReadAt { nonce, slot, stamp } => {
-                self.read_at(nonce, slot, stamp);
+                self.reads.answered(nonce, (slot, stamp), self.now);
                 self.answer_reads(out);
             }
             Effect::Decided { slot, took, traces } => {
-                out.push(Output::Event(OperatorEvent::Decided { slot, took, traces }));
+                report(OperatorEvent::Decided { slot, took, traces })
             }
             Effect::Leading { ballot } => {
-                out.push(Output::Event(OperatorEvent::Leading { ballot }));
+                report(OperatorEvent::Leading { ballot });
                 self.new_leader(effects);
             }
             Effect::Following { leader } => {
-                out.push(Output::Event(OperatorEvent::Following { leader }));
+                report(OperatorEvent::Following { leader });
                 if leader.is_some() {
                     self.new_leader(effects);
                 }
             }
-            Effect::HandingOver { to, why } => {
-                out.push(Output::Event(OperatorEvent::HandingOver { to, why }));
-            }
+            Effect::HandingOver { to, why } => report(OperatorEvent::HandingOver { to, why }),
             Effect::ClockOff { node, ahead_ms } => {
-                out.push(Output::Event(OperatorEvent::ClockOff { node, ahead_ms }));
+                report(OperatorEvent::ClockOff { node, ahead_ms })
             }
-            Effect::KeepsLeading { to } => {
-                out.push(Output::Event(OperatorEvent::KeepsLeading { to }))
-            }
+            Effect::KeepsLeading { to } => report(OperatorEvent::KeepsLeading { to }),
             Effect::Reverted { peer, acked, upto } => {
-                out.push(Output::Event(OperatorEvent::Reverted { peer, acked, upto }));
+                report(OperatorEvent::Reverted { peer, acked, upto })
             }
-            Effect::TwoValues { slot, ballot } => {
-                self.halt(Halt::TwoValues { slot, ballot }, out);
-            }
+            Effect::TwoValues { slot, ballot } => self.halt(Halt::TwoValues { slot, ballot }, out),
         }
     }
 

@@ -1,17 +1,15 @@
 //! Reads of the lock state.
 
 use crate::config::Reach;
-use crate::ids::{Fence, TicketId, ZoneId};
+use crate::ids::{Fence, ZoneId};
 use crate::limits::PAGE_MAX;
-use crate::machine::Machine;
-use crate::machine::Stored;
-use crate::machine::command::Command;
 use crate::machine::key::Key;
 use crate::machine::tags::Tags;
 pub use crate::machine::{
     BlockedView, BlockerView, CardView, Claim, DryRun, EventId, EventPage, HolderView, LockView,
     PlaceView, SessionView, Transition, Verdict, WaiterView, WaitingView, What,
 };
+use crate::machine::{Machine, Stored};
 use crate::time::ClusterTime;
 use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
@@ -60,21 +58,6 @@ pub fn verify(
     now: ClusterTime,
 ) -> Verdict {
     machine.verdict(zone, key, fence, now)
-}
-
-/// What would become of a command if it were decided at once.
-pub fn explain(machine: &Machine, command: &Command) -> DryRun {
-    machine.forecast(command)
-}
-
-/// The position of a waiting claim. `None` if it does not wait any more.
-pub fn place(
-    machine: &Machine,
-    zone: ZoneId,
-    ticket: TicketId,
-    now: ClusterTime,
-) -> Option<PlaceView> {
-    machine.place_view(zone, ticket, now)
 }
 
 /// Selects the locks of a list, their order and the page.
@@ -164,7 +147,7 @@ fn first_of<'a>(
         };
         let is_after = after.is_none_or(|after| ranked > *after);
         let has_room = first.len() <= limit || first.peek().is_some_and(|last| ranked < *last);
-        if is_after && has_room && listing.wants(key) && listing.finds(&lock) && lock.is_known() {
+        if is_after && has_room && listing.finds(&lock) && lock.is_known() {
             first.push(ranked);
             if first.len() > limit + 1 {
                 first.pop();
@@ -172,6 +155,11 @@ fn first_of<'a>(
         }
     }
     first.into_sorted_vec()
+}
+
+/// Whether a key begins with `prefix`, and the selector matches it if there is one.
+fn is_selected(key: &[u8], prefix: &[u8], selector: Option<&Selector>) -> bool {
+    key.starts_with(prefix) && selector.is_none_or(|selector| selector.matches(key))
 }
 
 /// The size of a lock's texts, with its holders and waiters.
@@ -251,15 +239,10 @@ impl Listing {
         self.after = Some(last);
     }
 
-    /// Whether the prefix and the selector match this key.
-    fn wants(&self, key: &[u8]) -> bool {
-        let selector = self.selector.as_ref();
-        key.starts_with(&self.prefix) && selector.is_none_or(|selector| selector.matches(key))
-    }
-
     fn finds(&self, lock: &Stored<'_>) -> bool {
         let (labels, tolerates) = (self.labels.as_ref(), self.tolerates.as_ref());
-        labels.is_none_or(|labels| labels.matches(lock.labels()))
+        is_selected(lock.key(), &self.prefix, self.selector.as_ref())
+            && labels.is_none_or(|labels| labels.matches(lock.labels()))
             && tolerates.is_none_or(|tolerates| tolerates.tolerate(lock.taints()))
     }
 }

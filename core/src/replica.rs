@@ -19,7 +19,7 @@
 //! | `election` | when to suspect a leader, and which server stands first |
 //! | `fitness` | which server is best suited to lead |
 //! | `epochs` | from one set of voters to the next |
-//! | `leader_transfer` | leader snapshot_transfer |
+//! | `leader_transfer` | leader transfer |
 //! | `rounds` | pings: failure detection, confirmation of reads and of time |
 //! | `clock` | agreed time |
 //! | `clocks` | alarms about wrong clocks |
@@ -50,11 +50,11 @@ mod rounds;
 mod snapshot_transfer;
 
 pub use bounds::Bounds;
-pub use effect::{Effect, Until};
+pub use effect::{Effect, FetchedChunk, Until};
 pub use load::Load;
 pub use log::Window;
 
-use crate::config::{Config, Membership, Shared};
+use crate::config::{Config, Shared};
 use crate::entry::{Entry, Start};
 use crate::ids::{Ballot, Boot, NodeId, RecordNo, Seed, Slot};
 use crate::rng::Rng;
@@ -68,7 +68,7 @@ use candidate::{Polling, Preparing};
 use catchup::CatchUp;
 use durable_slot::DurableSlot;
 use election::Election;
-use epochs::EndedEpoch;
+use epochs::EpochChange;
 use fitness::{DiskPace, Fitness, Space};
 use leader::Leading;
 use leader_transfer::LeaderHistory;
@@ -106,6 +106,16 @@ enum Role {
     Leading(Box<Leading>),
 }
 
+impl Role {
+    /// The leader's state, if this server leads.
+    fn leading(&self) -> Option<&Leading> {
+        match self {
+            Self::Leading(leading) => Some(leading),
+            Self::Following | Self::Polling(_) | Self::Preparing(_) => None,
+        }
+    }
+}
+
 /// One server's part in Multi-Paxos.
 #[derive(Clone, Debug)]
 pub struct Replica {
@@ -136,12 +146,7 @@ pub struct Replica {
     /// Free space and latency of this server's disk.
     space: Space,
     disk: DiskPace,
-    /// The end of this server's epoch, once a stop-sign is known; and the next membership while the
-    /// superblock write that begins it is under way.
-    turn: Option<EndedEpoch>,
-    begins: Option<Membership>,
-    /// Whether this server led the previous epoch.
-    goes_on_leading: bool,
+    epoch_change: EpochChange,
     /// Whether this server was asked to stop. It then hands its lead over.
     stops: bool,
     /// The ballot of the leader that the host was told last. A leader that was elected again has a
@@ -192,9 +197,7 @@ impl Replica {
             start_note,
             space: Space::default(),
             disk: DiskPace::default(),
-            turn: None,
-            begins: None,
-            goes_on_leading: false,
+            epoch_change: EpochChange::default(),
             stops: false,
             told: None,
             config,
@@ -349,7 +352,7 @@ impl Replica {
         self.log.hear_start(Some(started));
         self.election.settle(stamp);
         if let Role::Leading(leading) = &mut self.role {
-            leading.raise_clock(stamp);
+            leading.clock.raise(stamp);
         }
     }
 
@@ -480,13 +483,9 @@ impl Replica {
     /// Returns to following. A leader's open proposals stay accepted, because the next leader may
     /// find them chosen. Proposals that never got a slot are refused.
     fn follow(&mut self, out: &mut Vec<Effect>) {
-        let role = core::mem::replace(&mut self.role, Role::Following);
-        match role {
-            Role::Leading(leading) => {
-                self.reads.forget();
-                self.refuse_all(*leading, out);
-            }
-            Role::Following | Role::Polling(_) | Role::Preparing(_) => {}
+        if let Role::Leading(leading) = core::mem::replace(&mut self.role, Role::Following) {
+            self.reads.forget();
+            self.refuse_all(*leading, out);
         }
         self.election.rest(self.now, &mut self.rng);
         self.tell_leader(out);
@@ -497,13 +496,9 @@ impl Replica {
         let told = leader.map(|_| self.ballot());
         if told != self.told {
             self.told = told;
-            out.push(match &self.role {
-                Role::Leading(leading) if leader.is_some() => Effect::Leading {
-                    ballot: leading.ballot(),
-                },
-                Role::Leading(_) | Role::Following | Role::Polling(_) | Role::Preparing(_) => {
-                    Effect::Following { leader }
-                }
+            out.push(match told.filter(|_| self.leads()) {
+                Some(ballot) => Effect::Leading { ballot },
+                None => Effect::Following { leader },
             });
         }
     }

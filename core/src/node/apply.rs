@@ -210,16 +210,12 @@ impl Node {
             let found = found.map(|grant| Found::Grant(grant.fence));
             let barred = found.and_then(|found| self.why_barred((&who, line.zone), found));
             // A refusal says that nothing was changed, and only an anonymous grant is released at once.
-            let barred = barred.map(|why| {
-                if client == Client::None {
-                    why
-                } else {
-                    Failure::Unknown
-                }
+            let barred = barred.map(|why| match client {
+                Client::None => why,
+                Client::Key(_) | Client::Session { .. } => Failure::Unknown,
             });
             if let Some(why) = barred.or(is_left.then_some(Failure::Unknown)) {
-                let reply = Reply::Failed(why);
-                out.push(Output::Reply { tag, reply });
+                out.push(Output::failed(tag, why));
                 // Another server may have told the client.
                 unheard = Some(client);
             } else {

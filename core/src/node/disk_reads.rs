@@ -54,7 +54,7 @@ impl Default for Budget {
 /// The part of the log on disk that holds only chosen values. The record of a slot that this server
 /// knows to be decided may still be on its way to the disk. Until then the log may hold another
 /// value for the slot, which was never chosen.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Settled {
     /// Every slot up to here is decided, and the log holds the decided value.
     upto: Slot,
@@ -80,7 +80,7 @@ impl Settled {
     }
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct DiskReads {
     budget: Budget,
     /// Bytes that were sent and that the bucket has not regained yet.
@@ -101,16 +101,12 @@ impl DiskReads {
     pub(super) fn new(budget: Budget, decided: Slot, now: HostTime) -> Self {
         Self {
             budget,
-            spent: 0,
             spent_at: now,
-            reading: None,
-            chunk: None,
-            own: None,
             settled: Settled {
                 upto: decided,
                 next: None,
             },
-            wishes: VecDeque::new(),
+            ..Self::default()
         }
     }
 
@@ -141,11 +137,7 @@ impl DiskReads {
     fn refill(&mut self, now: HostTime) {
         let elapsed = now.since(self.spent_at).as_nanos();
         let refill = elapsed.saturating_mul(u128::from(self.budget.bytes_per_second)) / NANOS;
-        let Ok(refill) = u64::try_from(refill) else {
-            self.spent = 0;
-            self.spent_at = now;
-            return;
-        };
+        let refill = u64::try_from(refill).unwrap_or(u64::MAX);
         // A fraction of a byte is not lost: `spent_at` stays until it has grown to a whole one.
         if refill > 0 {
             self.spent = self.spent.saturating_sub(refill);
@@ -165,10 +157,8 @@ impl DiskReads {
 
     /// The next request that can start now, because no read of the same kind is in progress.
     fn next_wish(&mut self) -> Option<(NodeId, PeerRequest)> {
-        let at = self
-            .wishes
-            .iter()
-            .position(|(_, wish)| self.is_free(wish))?;
+        let mut wishes = self.wishes.iter();
+        let at = wishes.position(|(_, wish)| self.is_free(wish))?;
         self.wishes.remove(at)
     }
 

@@ -16,20 +16,17 @@ impl Node {
         // Each accepted request may have to wait for its ticket. The server's own commands, such as
         // the end of a ticket whose caller disconnected, are never refused.
         let both_max = queues.commands + queues.waiters;
-        let mut disk_reads = self.replica.load();
-        disk_reads.extend([
+        let wishes = self.disk_reads.wishes();
+        let mut loads = self.replica.load();
+        loads.extend([
             // After a start, the server also gives up the queue entries of its earlier start, at
             // most this many at a time.
             of("requests", self.pending.commands(), both_max + OPEN_MAX),
             of("waiters", self.pending.waiters(), both_max),
             of("reads", self.reads.len(), queues.reads),
             of("words that wait", self.outbox.words(), HELD_WORDS_MAX),
-            of(
-                "wishes of laggards",
-                self.disk_reads.wishes(),
-                LAGGARDS_WISHES_MAX,
-            ),
+            of("wishes of laggards", wishes, LAGGARDS_WISHES_MAX),
         ]);
-        disk_reads
+        loads
     }
 }

@@ -84,10 +84,9 @@ impl Outbox {
     pub(super) fn durable(&mut self, through: RecordNo, out: &mut Vec<Output>) {
         assert!(through >= self.record, "what is durable stays durable");
         self.record = through;
-        while let Some(first) = self.for_records.first_entry() {
-            if *first.key() > through {
-                break;
-            }
+        while let Some(first) = self.for_records.first_entry()
+            && *first.key() <= through
+        {
             out.extend(first.remove());
         }
     }
@@ -96,11 +95,8 @@ impl Outbox {
     pub(super) fn promised(&mut self, ballot: Ballot, out: &mut Vec<Output>) {
         assert!(ballot >= self.promise, "a promise stays");
         self.promise = ballot;
-        while let Some((waits_for, output)) = self.for_promises.pop_front() {
-            if waits_for > ballot {
-                self.for_promises.push_front((waits_for, output));
-                break;
-            }
+        let is_durable = |(of, _): &mut (Ballot, Output)| *of <= ballot;
+        while let Some((_, output)) = self.for_promises.pop_front_if(is_durable) {
             out.push(output);
         }
     }

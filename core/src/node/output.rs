@@ -2,25 +2,16 @@
 
 use super::input::Token;
 pub use super::rights::{Audited, DeniedTarget, Finding, Forbidden, UserTooFast};
-use crate::config::Config;
-use crate::config::ConfigVersion;
-use crate::config::Membership;
-use crate::config::Right;
-use crate::config::Shared;
-use crate::config::Unauthenticated;
+use crate::config::{Config, ConfigVersion, Membership, Right, Shared, Unauthenticated};
 use crate::ids::{
     Ballot, ChangeId, Epoch, Fence, NodeId, RecordNo, Seed, SessionId, Slot, SnapshotId, Tag,
     TraceId,
 };
-use crate::machine;
-use crate::machine::Ended;
-use crate::machine::Form;
-use crate::machine::Machine;
-use crate::machine::Used;
 use crate::machine::answer::{Answer, Refusal};
 use crate::machine::command::{Cause, Unheard};
 use crate::machine::key::Key;
 use crate::machine::snapshot::Restore;
+use crate::machine::{self, Ended, Form, Machine, Used};
 use crate::query::{
     DryRun, EventPage, LockView, Page, PlaceView, SessionContents, SessionPage, TicketPage, Verdict,
 };
@@ -137,6 +128,14 @@ pub enum Output {
         /// The reason.
         reason: Halt,
     },
+}
+
+impl Output {
+    /// Answers a request that got no answer from the log.
+    pub(super) const fn failed(tag: Tag, failure: Failure) -> Self {
+        let reply = Reply::Failed(failure);
+        Self::Reply { tag, reply }
+    }
 }
 
 /// How to restore a peer's snapshot while it is written: with a [`Restore`], which gets each chunk.

@@ -1,7 +1,7 @@
 //! Requests of this server's own callers: commands that wait for the log, and tickets for which
 //! callers wait.
 
-use super::output::{Failure, Output, Reply};
+use super::output::{Failure, Output};
 use super::{Node, Queues};
 use crate::ids::{Boot, NodeId, Tag, TicketId, ZoneId};
 use crate::limits::{COMMAND_ID_WINDOW, FORWARD_RETRY, REQUEST_PATIENCE};
@@ -37,7 +37,7 @@ enum Retry {
     Lost,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Pending {
     me: NodeId,
     boot: Boot,
@@ -59,19 +59,11 @@ pub(super) struct Pending {
 }
 
 impl Pending {
-    pub(super) const fn new(me: NodeId, boot: Boot) -> Self {
+    pub(super) fn new(me: NodeId, boot: Boot) -> Self {
         Self {
             me,
             boot,
-            seq: 0,
-            commands: BTreeMap::new(),
-            left: BTreeMap::new(),
-            by_tag: BTreeMap::new(),
-            tickets: BTreeMap::new(),
-            tickets_by_tag: BTreeMap::new(),
-            abandoned: BTreeMap::new(),
-            answered: HostTime::ZERO,
-            check_at: None,
+            ..Self::default()
         }
     }
 
@@ -132,10 +124,9 @@ impl Pending {
         if let Some(tag) = caller.tag {
             self.by_tag.insert(tag, command_id.seq);
         }
-        let trace = caller.trace;
         let waiting = Waiting {
             caller,
-            command: command.clone(),
+            command,
             until,
             born,
             sent_at: now,
@@ -143,12 +134,9 @@ impl Pending {
             refused: None,
         };
         self.check_at = Some(self.check_at.unwrap_or(waiting.retry_at(self.answered)));
+        let proposal = waiting.proposal(command_id.seq);
         self.commands.insert(command_id.seq, waiting);
-        Proposal {
-            number: command_id.seq,
-            command,
-            trace,
-        }
+        proposal
     }
 
     /// The log answered a command. Returns the command if this start of this server proposed it.
@@ -157,7 +145,7 @@ impl Pending {
             return None;
         }
         let wanted = self.commands.remove(&command_id.seq);
-        let waiting = wanted.or_else(|| self.take_left(command_id.seq))?;
+        let waiting = wanted.or_else(|| self.left.remove(&command_id.seq))?;
         if let Some(tag) = waiting.caller.tag {
             self.by_tag.remove(&tag);
         }
@@ -326,12 +314,8 @@ impl Pending {
     }
 
     pub(super) fn audit(&self) -> Result<(), &'static str> {
-        let tagged = self
-            .commands
-            .values()
-            .filter(|waiting| waiting.caller.tag.is_some())
-            .count();
-        if tagged != self.by_tag.len() {
+        let tags = self.commands.values().filter_map(|of| of.caller.tag);
+        if tags.count() != self.by_tag.len() {
             return Err("a command's caller is not in the index");
         }
         let waiters: usize = self.tickets.values().map(|line| line.tags.len()).sum();
@@ -356,11 +340,7 @@ impl Pending {
             }
             waiting.sends = waiting.sends.saturating_add(1);
             waiting.refused = None;
-            proposals.push(Proposal {
-                number: *seq,
-                command: waiting.command.clone(),
-                trace: waiting.caller.trace,
-            });
+            proposals.push(waiting.proposal(*seq));
         }
         self.plan(now);
         proposals
@@ -397,15 +377,11 @@ impl Pending {
             }
             by_tag.remove(&tag);
             waiting.caller.tag = None;
-            failed.push((
-                tag,
-                // A caller that leaves has a claim that waits.
-                if is_over && waiting.caller.is_request {
-                    Failure::NoQuorum
-                } else {
-                    Failure::Unknown
-                },
-            ));
+            // A caller that leaves has a claim that waits.
+            failed.push(match is_over && waiting.caller.is_request {
+                true => (tag, Failure::NoQuorum),
+                false => (tag, Failure::Unknown),
+            });
             // At the first level the result of a session's command is not undone, since there is no
             // time after which the command is over.
             let is_of_session = waiting.caller.client.session().is_some();
@@ -463,8 +439,7 @@ impl Pending {
 impl Node {
     pub(super) fn refused(&mut self, numbers: &[u64], reason: Refused, out: &mut Vec<Output>) {
         for (tag, failure) in self.pending.refuse(numbers, reason, self.now) {
-            let reply = Reply::Failed(failure);
-            out.push(Output::Reply { tag, reply });
+            out.push(Output::failed(tag, failure));
         }
     }
 
@@ -524,10 +499,7 @@ impl Node {
             return;
         }
         for (tag, failure) in self.pending.expired(self.now, self.lacks_leader()) {
-            out.push(Output::Reply {
-                tag,
-                reply: Reply::Failed(failure),
-            });
+            out.push(Output::failed(tag, failure));
         }
         self.pending.forget_outdated(self.machine.stamp());
         if self.pending.may_be_forgotten() {
@@ -555,10 +527,7 @@ impl Node {
 }
 
 /// Tells these callers that the outcome of their requests is unknown.
-pub(super) fn say_unknown(tags: Vec<Tag>, out: &mut Vec<Output>) {
-    let reply = Reply::Failed(Failure::Unknown);
-    out.extend(tags.into_iter().map(|tag| Output::Reply {
-        tag,
-        reply: reply.clone(),
-    }));
+pub(super) fn say_unknown(tags: impl IntoIterator<Item = Tag>, out: &mut Vec<Output>) {
+    let tags = tags.into_iter();
+    out.extend(tags.map(|tag| Output::failed(tag, Failure::Unknown)));
 }

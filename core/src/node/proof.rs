@@ -212,7 +212,5 @@ fn session_mac(keyed: &Hmac<Sha256>, zone: ZoneId, session: SessionId) -> Hmac<S
 }
 
 fn begun(keyed: &Hmac<Sha256>, domain: &[u8]) -> Hmac<Sha256> {
-    let mut mac = keyed.clone();
-    mac.update(domain);
-    mac
+    keyed.clone().chain_update(domain)
 }

@@ -67,11 +67,15 @@ impl Peers {
         self.heard.insert(peer, heard);
     }
 
+    /// The reports of the peers that this server hears.
+    fn recent(&self, now: HostTime) -> impl Iterator<Item = (&NodeId, &PeerReport)> {
+        let all = self.heard.iter();
+        all.filter(move |(_, heard)| now.since(heard.at) < CHECK_QUORUM)
+    }
+
     /// Whether this server hears another one that takes clients, or would if it could.
     fn others_serve(&self, now: HostTime, shared: &Shared) -> bool {
-        let lately = self.heard.iter();
-        let mut lately = lately.filter(|(_, heard)| now.since(heard.at) < CHECK_QUORUM);
-        lately.any(|(node, _)| {
+        self.recent(now).any(|(node, _)| {
             let member = shared.member(*node);
             let serves = member.is_some_and(|member| member.role != Role::QuorumOnly);
             serves && !shared.drains(*node)
@@ -80,11 +84,8 @@ impl Peers {
 
     /// Whether a peer that this server hears has a newer configuration.
     pub(super) fn knows_newer(&self, now: HostTime, shared: &Shared) -> bool {
-        let mut lately = self
-            .heard
-            .values()
-            .filter(|heard| now.since(heard.at) < CHECK_QUORUM);
-        lately.any(|heard| shared.judge(heard.mark) == ConfigRelation::Ahead)
+        let mut recent = self.recent(now);
+        recent.any(|(_, heard)| shared.judge(heard.mark) == ConfigRelation::Ahead)
     }
 
     /// Why this server takes no clients. None if it does.
@@ -92,11 +93,9 @@ impl Peers {
         if self.draining {
             return Some(NotReady::Draining);
         }
-        let lately = self.heard.values();
-        let lately = lately.filter(|heard| now.since(heard.at) < CHECK_QUORUM);
         // This server counts as a member that agrees.
         let (mut members, mut agree, mut odd) = (1, 1, None);
-        for heard in lately {
+        for (_, heard) in self.recent(now) {
             members += 1;
             match shared.judge(heard.mark) {
                 ConfigRelation::Same | ConfigRelation::Behind => agree += 1,

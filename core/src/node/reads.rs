@@ -6,10 +6,10 @@ use super::input::Query;
 use super::output::{Failure, Guessed, Output, Reply};
 use super::rights::{leave_out, leave_out_others};
 use crate::config::{Identity, Reach};
-use crate::ids::{Boot, Slot, Tag, TicketId, ZoneId};
+use crate::ids::{Boot, Slot, Tag, ZoneId};
 use crate::limits::{FORWARD_RETRY, REQUEST_PATIENCE};
 use crate::machine::command::Command;
-use crate::query::{self, DryRun, PlaceView};
+use crate::query::{self, DryRun};
 use crate::replica::Effect;
 use crate::time::{ClusterTime, HostTime};
 use alloc::collections::BTreeMap;
@@ -33,7 +33,7 @@ struct Batch {
     at: Option<(Slot, ClusterTime)>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Reads {
     /// The number of the last batch. Each start has numbers of its own (see
     /// [`Boot::first_question`]), so that an answer to a batch of an earlier start never matches
@@ -50,14 +50,11 @@ pub(super) struct Reads {
 }
 
 impl Reads {
-    pub(super) const fn new(boot: Boot) -> Self {
+    pub(super) fn new(boot: Boot) -> Self {
         Self {
             nonce: boot.first_question(),
-            fresh: Vec::new(),
-            batches: BTreeMap::new(),
-            count: 0,
             patience: FORWARD_RETRY,
-            check_at: None,
+            ..Self::default()
         }
     }
 
@@ -107,7 +104,7 @@ impl Reads {
         late
     }
 
-    fn answered(&mut self, nonce: u64, at: (Slot, ClusterTime), now: HostTime) {
+    pub(super) fn answered(&mut self, nonce: u64, at: (Slot, ClusterTime), now: HostTime) {
         if let Some(batch) = self.batches.get_mut(&nonce) {
             batch.at = Some(at);
             self.patience = FORWARD_RETRY.max(now.since(batch.sent_at) * 2);
@@ -126,13 +123,7 @@ impl Reads {
     }
 
     fn take_back(&mut self, which: impl Fn(&Batch) -> bool) {
-        let nonces: Vec<u64> = self
-            .batches
-            .iter()
-            .filter(|(_, batch)| which(batch))
-            .map(|(nonce, _)| *nonce)
-            .collect();
-        for batch in nonces.iter().filter_map(|nonce| self.batches.remove(nonce)) {
+        for (_, batch) in self.batches.extract_if(.., |_, batch| which(batch)) {
             self.fresh.extend(batch.asked);
         }
     }
@@ -159,35 +150,19 @@ impl Node {
         self.replica.read(self.reads.nonce, effects);
     }
 
-    pub(super) fn read_at(&mut self, nonce: u64, slot: Slot, stamp: ClusterTime) {
-        self.reads.answered(nonce, (slot, stamp), self.now);
-    }
-
     pub(super) fn answer_reads(&mut self, out: &mut Vec<Output>) {
         let applied = self.machine.applied();
         let is_ready = |batch: &Batch| batch.at.is_some_and(|(slot, _)| slot <= applied);
         let ready = self
             .reads
             .batches
-            .iter()
-            .filter(|(_, batch)| is_ready(batch));
-        let nonces: Vec<u64> = ready.map(|(nonce, _)| *nonce).collect();
-        for nonce in nonces {
-            let Some(batch) = self.reads.batches.remove(&nonce) else {
-                continue;
-            };
-            let stamp = batch
-                .at
-                .map_or(ClusterTime::ZERO, |(_, stamp)| stamp)
-                .max(self.machine.stamp());
-            for asked in batch.asked {
+            .extract_if(.., |_, batch| is_ready(batch));
+        for (_, batch) in ready.collect::<Vec<_>>() {
+            let (_, stamp) = batch.at.unwrap_or_default();
+            let stamp = stamp.max(self.machine.stamp());
+            for Asked { tag, by, query, .. } in batch.asked {
                 self.reads.count -= 1;
-                let by = (&asked.by.0, asked.by.1);
-                let reply = self.reply_to(by, &asked.query, stamp, out);
-                out.push(Output::Reply {
-                    tag: asked.tag,
-                    reply,
-                });
+                self.reply_to(tag, (&by.0, by.1), &query, stamp, out);
             }
         }
     }
@@ -195,17 +170,18 @@ impl Node {
     /// Answers `query` from this server's state at the slot that it has applied.
     pub(super) fn reply_to(
         &mut self,
+        tag: Tag,
         by: (&Identity, ZoneId),
         query: &Query,
         stamp: ClusterTime,
         out: &mut Vec<Output>,
-    ) -> Reply {
+    ) {
         let reply = self.look(by, query, stamp);
         if let (Query::Verify(verify), Reply::Failed(Failure::BadProof)) = (query, &reply) {
             let (key, fence) = (verify.key.clone(), verify.fence);
             self.note_wrong(by.1, Guessed::Grant { key, fence }, out);
         }
-        reply
+        out.push(Output::Reply { tag, reply });
     }
 
     fn look(&self, by: (&Identity, ZoneId), query: &Query, stamp: ClusterTime) -> Reply {
@@ -237,11 +213,11 @@ impl Node {
                     stamp,
                 }
             }
-            Query::Position { ticket } => Reply::Position {
-                place: self.find_place(by, *ticket, stamp),
-                slot,
-                stamp,
-            },
+            Query::Position { ticket } => {
+                let place = self.machine.place_view(zone, *ticket, stamp);
+                let place = place.filter(|_| !self.hides(by, *ticket));
+                Reply::Position { place, slot, stamp }
+            }
             Query::Explain(command) => Reply::DryRun {
                 forecast: self.foresee(command, sight),
                 slot,
@@ -280,19 +256,8 @@ impl Node {
         }
     }
 
-    /// The position of a waiting claim, if the client may see it.
-    fn find_place(
-        &self,
-        by: (&Identity, ZoneId),
-        ticket: TicketId,
-        stamp: ClusterTime,
-    ) -> Option<PlaceView> {
-        let place = query::place(&self.machine, by.1, ticket, stamp);
-        place.filter(|_| !self.hides(by, ticket))
-    }
-
     fn foresee(&self, command: &Command, sight: &Reach<'_>) -> DryRun {
-        let mut forecast = query::explain(&self.machine, command);
+        let mut forecast = self.machine.forecast(command);
         if let DryRun::Fail(refusal) = &mut forecast {
             leave_out_others(refusal, sight);
         }
@@ -310,8 +275,7 @@ impl Node {
             REQUEST_PATIENCE
         };
         for tag in self.reads.expired(now, patience) {
-            let reply = Reply::Failed(Failure::NoQuorum);
-            out.push(Output::Reply { tag, reply });
+            out.push(Output::failed(tag, Failure::NoQuorum));
         }
         self.reads.take_overdue(now);
         self.flush_reads(effects);

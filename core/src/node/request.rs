@@ -10,8 +10,7 @@ use crate::config::{Identity, Principal};
 use crate::ids::{Tag, TraceId, ZoneId};
 use crate::limits::REQUEST_PATIENCE;
 use crate::machine::codec;
-use crate::machine::command;
-use crate::machine::command::{Client, Command, Operation, Validity};
+use crate::machine::command::{self, Client, Command, Operation, Validity};
 use crate::machine::level::Level;
 use crate::machine::schema::schema;
 use crate::replica::Effect;
@@ -95,10 +94,7 @@ impl Node {
                 self.propose(caller, user, (operation, rates), effects)?;
             }
             Plan::Read(query) => self.read(tag, by, query)?,
-            Plan::Look(query) => {
-                let reply = self.reply_to(by, &query, self.machine.stamp(), out);
-                out.push(Output::Reply { tag, reply });
-            }
+            Plan::Look(query) => self.reply_to(tag, by, &query, self.machine.stamp(), out),
             Plan::Watch(watch) => self.watch(tag, by, watch, out)?,
             Plan::Say(reply) => out.push(Output::Reply { tag, reply }),
         }
@@ -123,8 +119,7 @@ impl Node {
         let command = self.command(zone, (user, client), operation)?;
         let query = Query::Explain(Box::new(command));
         if is_stale {
-            let reply = self.reply_to(by, &query, self.machine.stamp(), out);
-            out.push(Output::Reply { tag, reply });
+            self.reply_to(tag, by, &query, self.machine.stamp(), out);
         } else {
             self.read(tag, by, query)?;
         }
@@ -252,13 +247,9 @@ impl Node {
     }
 
     fn servers(&self) -> Reply {
+        let members = self.config.members().iter();
         Reply::Servers {
-            nodes: self
-                .config
-                .members()
-                .iter()
-                .map(|member| member.node)
-                .collect(),
+            nodes: members.map(|member| member.node).collect(),
             leader: self.replica.leader(),
             applied: self.machine.applied(),
             digest: self.machine.digest(),
@@ -274,12 +265,8 @@ impl Node {
     ) -> Result<(), Failure> {
         self.check_leader()?;
         if self.pending.is_full(&self.limits.queues) {
-            let is_led = self.replica.leader().is_some();
-            return Err(if is_led {
-                Failure::Busy
-            } else {
-                Failure::NoQuorum
-            });
+            let leader = self.replica.leader();
+            return Err(leader.map_or(Failure::NoQuorum, |_| Failure::Busy));
         }
         let command = self.command(caller.zone, (user, caller.client), operation)?;
         self.count_request(caller.zone, rates)?;

@@ -20,14 +20,12 @@ use super::input::Space;
 use super::output::{OperatorEvent, Output, Received, Retired};
 use crate::ids::{NodeId, Slot, SnapshotId};
 use crate::limits::{SNAPSHOT_CHUNKS_OPEN, SNAPSHOT_SLICE_RECORDS};
-use crate::machine::Form;
-use crate::machine::Machine;
 use crate::machine::snapshot::Slice;
-use crate::replica::Effect;
+use crate::machine::{Form, Machine};
+use crate::replica::{Effect, FetchedChunk};
 use crate::time::HostTime;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
-use bytes::Bytes;
 use core::time::Duration;
 
 /// The newest complete snapshot on a disk, as `machine::snapshot::Restore` read it.
@@ -231,14 +229,14 @@ impl Node {
     }
 
     /// Takes the next chunk of a peer's snapshot.
-    pub(super) fn receive(&mut self, part: Part, out: &mut Vec<Output>) {
-        let Part {
+    pub(super) fn receive(&mut self, chunk: FetchedChunk, out: &mut Vec<Output>) {
+        let FetchedChunk {
             from,
             id,
             index,
             chunks,
             bytes,
-        } = part;
+        } = chunk;
         if index == 0 && !self.begin_to_receive(id, from, out) {
             return;
         }
@@ -363,13 +361,12 @@ impl Node {
     }
 
     fn stored(&mut self, id: SnapshotId) -> Option<Storing> {
-        let making = core::mem::take(&mut self.snapshots.making);
-        if let Making::Storing(storing) = making {
-            assert!(storing.id == id, "the disk keeps what it was given");
-            return Some(storing);
-        }
-        self.snapshots.making = making;
-        None
+        let Making::Storing(storing) = self.snapshots.making else {
+            return None;
+        };
+        assert!(storing.id == id, "the disk keeps what it was given");
+        self.snapshots.making = Making::Nothing;
+        Some(storing)
     }
 
     /// Replaces the machine by the one of a snapshot. The log up to its slot no longer counts.
@@ -396,14 +393,4 @@ impl Node {
         self.answer_reads(out);
         self.cut_watches(out);
     }
-}
-
-/// A chunk that came from a peer.
-#[derive(Debug)]
-pub(super) struct Part {
-    pub(super) from: NodeId,
-    pub(super) id: SnapshotId,
-    pub(super) index: u32,
-    pub(super) chunks: u32,
-    pub(super) bytes: Bytes,
 }

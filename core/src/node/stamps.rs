@@ -30,14 +30,10 @@ impl Node {
     /// When the leader must check for expired deadlines. Agreed time never runs faster than the
     /// host's clock, so this is not too late. It may be too early if agreed time stood still; then
     /// the leader checks again.
-    pub(super) fn expiry_wake_at(&self) -> HostTime {
+    pub(super) fn expiry_wake_at(&self) -> Option<HostTime> {
         let is_settled = self.replica.accepted() == self.machine.applied();
-        match (self.stamp_due(), self.replica.stamp_read()) {
-            (Some(due), Some((stamp, at))) if is_settled => {
-                let wait = due.since(stamp).max(Duration::from_millis(1));
-                at.plus(wait).max(self.now.plus(Duration::from_millis(1)))
-            }
-            (Some(_) | None, Some(_) | None) => HostTime::MAX,
-        }
+        let (due, (stamp, at)) = (self.stamp_due()?, self.replica.stamp_read()?);
+        let wait = due.since(stamp).max(Duration::from_millis(1));
+        is_settled.then(|| at.plus(wait).max(self.now.plus(Duration::from_millis(1))))
     }
 }

@@ -303,8 +303,7 @@ impl Node {
             return;
         };
         if self.replica.leader().is_none() {
-            let reply = Reply::Failed(Failure::NoQuorum);
-            return out.push(Output::Reply { tag, reply });
+            return out.push(Output::failed(tag, Failure::NoQuorum));
         }
         let recall = match &watching.what {
             Watched::Locks(recall) => recall,

@@ -1,6 +1,6 @@
 //! Reads the events of locks that a server remembers.
 
-use super::{EventId, EventPage, Selector};
+use super::{EventId, EventPage, Selector, is_selected};
 use crate::config::Reach;
 use crate::ids::ZoneId;
 use crate::machine::Machine;
@@ -37,10 +37,7 @@ impl Scope {
     pub(crate) fn has(&self, key: &[u8]) -> bool {
         match self {
             Self::Lock(one) => one.as_bytes() == key,
-            Self::Locks { prefix, selector } => {
-                let is_meant = |selector: &Selector| selector.matches(key);
-                key.starts_with(prefix) && selector.as_ref().is_none_or(is_meant)
-            }
+            Self::Locks { prefix, selector } => is_selected(key, prefix, selector.as_ref()),
         }
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Sessions and tickets have no order to choose. Each page walks all of them.
 
-use super::{BlockedView, Selector, SessionView, WaitingView, page, page_within};
+use super::{BlockedView, Selector, SessionView, WaitingView, is_selected, page, page_within};
 use crate::config::Reach;
 use crate::ids::{Fence, RequestSeq, SessionId, TicketId, ZoneId};
 use crate::limits::{HOLDER_BYTES_MAX, KEY_BYTES_MAX, PAGE_MAX, SESSION_WINDOW};
@@ -164,10 +164,7 @@ pub fn waiting(
     now: ClusterTime,
 ) -> TicketPage {
     let limit = query.limit.min(PAGE_MAX);
-    let is_meant = |key: &[u8]| {
-        let selector = query.selector.as_ref();
-        key.starts_with(&query.prefix) && selector.is_none_or(|selector| selector.matches(key))
-    };
+    let is_meant = |key: &[u8]| is_selected(key, &query.prefix, query.selector.as_ref());
     let is_seen = |id: &TicketId| {
         let hidden = || machine.lock_besides(zone, Found::Ticket(*id), |key| sight.has(key));
         sight.has_all() || hidden().is_none()

@@ -51,7 +51,7 @@ struct Frontier {
     upto: Slot,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Acceptor {
     promised: Ballot,
     durable: Ballot,
@@ -68,21 +68,13 @@ pub(super) struct Acceptor {
 }
 
 impl Acceptor {
-    pub(super) const fn new(promised: Ballot, epoch: Epoch) -> Self {
+    pub(super) fn new(promised: Ballot, epoch: Epoch) -> Self {
         Self {
             epoch,
             promised,
             durable: promised,
-            frontier: Frontier {
-                ballot: Ballot::ZERO,
-                base: Slot::new(0),
-                upto: Slot::new(0),
-            },
-            record: RecordNo::new(0),
             seen: promised,
-            nacked: None,
-            told: None,
-            hinted: Slot::new(0),
+            ..Self::default()
         }
     }
 
@@ -174,7 +166,7 @@ impl Replica {
             "the promise that was asked for is durable"
         );
         self.acceptor.durable = ballot;
-        if self.begins.is_some() {
+        if self.epoch_change.is_beginning() {
             return self.epoch_begun(out);
         }
         if let Role::Preparing(preparing) = &self.role
@@ -403,13 +395,8 @@ impl Replica {
         let record = self.append(record, out);
         self.acceptor.wrote(record);
         self.election.accepted(ballot, entry.stamp());
-        self.log.accept(
-            slot,
-            Open {
-                ballot: Some(ballot),
-                entry,
-            },
-        );
+        let ballot = Some(ballot);
+        self.log.accept(slot, Open { ballot, entry });
         record
     }
 

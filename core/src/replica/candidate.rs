@@ -10,7 +10,7 @@
 use super::election::TRY;
 use super::message::Message;
 use super::quorum::{Piece, Tally};
-use super::{Effect, Replica, Role, Until};
+use super::{Effect, Replica, Role};
 use crate::ids::{Ballot, NodeId, Slot};
 use crate::limits::{OPEN_SLOTS_MAX, PING_INTERVAL};
 use crate::time::HostTime;
@@ -142,15 +142,14 @@ impl Preparing {
 
     fn ask(&self, to: NodeId, from: Option<Slot>, goes_on: bool) -> Effect {
         let ballot = self.ballot;
-        Effect::Send {
+        Effect::send(
             to,
-            message: Message::Prepare {
+            Message::Prepare {
                 ballot,
                 from,
                 goes_on,
             },
-            until: Until::Now,
-        }
+        )
     }
 }
 
@@ -165,12 +164,7 @@ impl Replica {
         polling.ask_at = self.now.plus(PING_INTERVAL * 2);
         let decided = self.log.decided();
         for to in self.config.voters() {
-            let message = Message::PreVote { ballot, decided };
-            out.push(Effect::Send {
-                to,
-                message,
-                until: Until::Now,
-            });
+            out.push(Effect::send(to, Message::PreVote { ballot, decided }));
         }
         self.on_pre_vote_reply(self.config.me(), ballot, true, Ballot::ZERO, out);
     }
@@ -199,11 +193,7 @@ impl Replica {
             granted,
             promised,
         };
-        out.push(Effect::Send {
-            to: from,
-            message,
-            until: Until::Now,
-        });
+        out.push(Effect::send(from, message));
     }
 
     pub(super) fn on_pre_vote_reply(

@@ -2,7 +2,7 @@
 
 use super::message::Message;
 use super::record::Record;
-use super::{Effect, Replica, Until};
+use super::{Effect, Replica};
 use crate::entry::Entry;
 use crate::ids::{Ballot, NodeId, Slot};
 use crate::limits::PING_INTERVAL;
@@ -14,7 +14,7 @@ use core::time::Duration;
 /// already on their way.
 const BEHIND: Duration = PING_INTERVAL;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct CatchUp {
     /// The highest slot that a server reported as decided, and that server.
     known: Slot,
@@ -28,13 +28,10 @@ pub(super) struct CatchUp {
 }
 
 impl CatchUp {
-    pub(super) const fn new(now: HostTime) -> Self {
+    pub(super) fn new(now: HostTime) -> Self {
         Self {
-            known: Slot::new(0),
-            source: None,
-            stranger: None,
-            decided: Slot::new(0),
             since: now,
+            ..Self::default()
         }
     }
 
@@ -82,12 +79,7 @@ impl Replica {
         let index = turn.and_then(|index| usize::try_from(index).ok());
         let anybody = others().nth(index.unwrap_or_default());
         if let Some(to) = known.or(anybody) {
-            let message = Message::CatchUp { from };
-            out.push(Effect::Send {
-                to,
-                message,
-                until: Until::Now,
-            });
+            out.push(Effect::send(to, Message::CatchUp { from }));
         }
     }
 
@@ -118,11 +110,7 @@ impl Replica {
             entries,
             decided: self.log.decided(),
         };
-        out.push(Effect::Send {
-            to: peer,
-            message,
-            until: Until::Now,
-        });
+        out.push(Effect::send(peer, message));
     }
 
     pub(super) fn on_decided(
@@ -154,14 +142,8 @@ impl Replica {
         if self.log.decided() > before {
             self.say_caught_up(out);
             if self.catchup.known > self.log.decided() {
-                let message = Message::CatchUp {
-                    from: self.log.decided().next(),
-                };
-                out.push(Effect::Send {
-                    to: from,
-                    message,
-                    until: Until::Now,
-                });
+                let next = self.log.decided().next();
+                out.push(Effect::send(from, Message::CatchUp { from: next }));
             }
         }
     }
@@ -208,18 +190,10 @@ impl Replica {
     /// 11). Writes nothing if the log already holds this value.
     fn learn_decided(&mut self, slot: Slot, entry: Entry, out: &mut Vec<Effect>) {
         self.election.settle(entry.stamp());
-        let is_held = self
-            .log
-            .open(slot)
-            .is_some_and(|open| open.entry.hash() == entry.hash());
-        if !is_held {
-            let record = self.append(
-                Record::Decided {
-                    slot,
-                    entry: entry.clone(),
-                },
-                out,
-            );
+        let open = self.log.open(slot);
+        if open.is_none_or(|open| open.entry.hash() != entry.hash()) {
+            let entry = entry.clone();
+            let record = self.append(Record::Decided { slot, entry }, out);
             self.acceptor.wrote(record);
         }
         self.log.decide(entry);

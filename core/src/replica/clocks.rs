@@ -36,7 +36,7 @@ struct Round {
 
 /// Clocks observed since `since`. All clocks are compared between the same two rounds, because this
 /// server's own clock, which measures the time between them, may be the wrong one.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct ClockWatch {
     since: HostTime,
     first: Option<Round>,
@@ -47,13 +47,10 @@ pub(super) struct ClockWatch {
 }
 
 impl ClockWatch {
-    pub(super) const fn new(now: HostTime) -> Self {
+    pub(super) fn new(now: HostTime) -> Self {
         Self {
             since: now,
-            first: None,
-            last: None,
-            open: VecDeque::new(),
-            restarted: BTreeSet::new(),
+            ..Self::default()
         }
     }
 

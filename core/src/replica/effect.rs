@@ -21,6 +21,21 @@ pub enum Until {
     Promise(Ballot),
 }
 
+/// A chunk of a snapshot that came from a peer.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct FetchedChunk {
+    /// The peer that sent it.
+    pub from: NodeId,
+    /// The snapshot.
+    pub id: SnapshotId,
+    /// The index of the chunk. Chunks come in order.
+    pub index: u32,
+    /// The number of chunks in the snapshot.
+    pub chunks: u32,
+    /// The content of the chunk.
+    pub bytes: Bytes,
+}
+
 /// An action that the replica asks its host for.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Effect {
@@ -70,18 +85,7 @@ pub enum Effect {
     /// the whole snapshot is checked and durable, the host calls
     /// [`Replica::install`](super::Replica::install), or
     /// [`Replica::reject_snapshot`](super::Replica::reject_snapshot) if that fails.
-    Receive {
-        /// The peer that sent it.
-        from: NodeId,
-        /// The snapshot.
-        id: SnapshotId,
-        /// The index of the chunk. Chunks come in order.
-        index: u32,
-        /// The number of chunks in the snapshot.
-        chunks: u32,
-        /// The content of the chunk.
-        bytes: Bytes,
-    },
+    Receive(FetchedChunk),
     /// Delete a partly received snapshot that is no longer needed.
     Abandon {
         /// The snapshot.
@@ -164,4 +168,12 @@ pub enum Effect {
         /// The ballot with two values.
         ballot: Ballot,
     },
+}
+
+impl Effect {
+    /// Sends a message at once, because it states nothing that a crash could undo.
+    pub(super) const fn send(to: NodeId, message: Message) -> Self {
+        let until = Until::Now;
+        Self::Send { to, message, until }
+    }
 }

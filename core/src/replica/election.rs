@@ -27,7 +27,7 @@ const PROMISE_MAX: Duration = COMMIT_STALL.saturating_mul(4);
 /// through.
 const STEP_ASIDE: Duration = Duration::from_secs(1);
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Election {
     freshest: Beat,
     heard_at: HostTime,
@@ -50,21 +50,14 @@ impl Election {
     /// accepted ones may come from a deposed leader.
     pub(super) fn new(now: HostTime, promised: Ballot, followed: Ballot) -> Self {
         Self {
-            freshest: Beat {
-                ballot: Ballot::ZERO,
-                beat: 0,
-                stamp: ClusterTime::ZERO,
-            },
             heard_at: now,
-            suspect: false,
             is_new: promised == Ballot::ZERO,
             patient_until: now,
-            jitter: Duration::ZERO,
             heard: TimeHeard {
                 ballot: followed,
                 stamp: ClusterTime::ZERO,
             },
-            settled: ClusterTime::ZERO,
+            ..Self::default()
         }
     }
 

@@ -38,9 +38,26 @@ const PATIENCE: Duration = Duration::from_millis(500);
 const REST: Duration = Duration::from_secs(2);
 const REST_MAX: Duration = Duration::from_secs(60);
 
+/// This server's progress from one epoch to the next.
+#[derive(Clone, Debug, Default)]
+pub(super) struct EpochChange {
+    /// The end of this server's epoch, once a stop-sign is known.
+    ended: Option<EndedEpoch>,
+    /// The next membership, while the superblock write that begins it is under way, and whether
+    /// this server led the previous epoch.
+    begins: Option<(Membership, bool)>,
+}
+
+impl EpochChange {
+    /// Whether the superblock write that is under way begins an epoch.
+    pub(super) const fn is_beginning(&self) -> bool {
+        self.begins.is_some()
+    }
+}
+
 /// An epoch that is over for this server, because its stop-sign is decided.
 #[derive(Clone, Debug)]
-pub(super) struct EndedEpoch {
+struct EndedEpoch {
     next: Membership,
     /// The last record that belongs to the epoch. When it is durable, everything up to the sign is,
     /// in the log or in a snapshot.
@@ -80,7 +97,7 @@ impl Replica {
     /// Whether this server knows that its epoch is over and has not begun the next one. Meanwhile
     /// it neither votes nor leads.
     pub(super) const fn is_between_epochs(&self) -> bool {
-        self.turn.is_some() || self.begins.is_some()
+        self.epoch_change.ended.is_some() || self.epoch_change.is_beginning()
     }
 
     /// Ends the epoch if `shared` asks for other voters and these are ready. `applied` is the last
@@ -116,7 +133,7 @@ impl Replica {
             let heard_at = peers.get(&node).and_then(|peer| peer.heard_at);
             // An acknowledgement in this leadership shows that the server answered since it began.
             let has_said = leading.acked(node, me) > Slot::new(0);
-            let heard_at = heard_at.max(has_said.then(|| leading.since()));
+            let heard_at = heard_at.max(has_said.then_some(leading.since));
             node == me || heard_at.is_some_and(|at| now.since(at) <= CHECK_QUORUM)
         };
         // A newcomer that never acknowledged anything has nothing, however short the log is.
@@ -157,10 +174,8 @@ impl Replica {
 
     /// Whether this leader holds proposals back because its epoch is about to end.
     pub fn is_ending(&self) -> bool {
-        match &self.role {
-            Role::Leading(leading) => leading.ending.holds(),
-            Role::Following | Role::Polling(_) | Role::Preparing(_) => false,
-        }
+        let leading = self.role.leading();
+        leading.is_some_and(|leading| leading.ending.holds())
     }
 
     fn sign(&mut self, next: &Membership, out: &mut Vec<Effect>) {
@@ -181,8 +196,9 @@ impl Replica {
     /// Ends the epoch, because the stop-sign that names `next` is decided. This server no longer
     /// votes in it, and what it accepted above the sign is void (rule 28).
     pub(crate) fn end_epoch(&mut self, next: Membership) {
-        let latest = self.turn.as_ref().map(|turn| &turn.next);
-        let latest = latest.or(self.begins.as_ref());
+        let EpochChange { ended, begins } = &self.epoch_change;
+        let latest = ended.as_ref().map(|turn| &turn.next);
+        let latest = latest.or(begins.as_ref().map(|(next, _)| next));
         let epoch = latest.map_or(self.config.epoch(), Membership::epoch);
         if next.epoch() <= epoch {
             return;
@@ -192,8 +208,8 @@ impl Replica {
             "an epoch ends when its stop-sign is decided"
         );
         self.log.void();
-        let led_before = self.turn.as_ref().is_some_and(|turn| turn.led);
-        self.turn = Some(EndedEpoch {
+        let led_before = ended.as_ref().is_some_and(|turn| turn.led);
+        self.epoch_change.ended = Some(EndedEpoch {
             next,
             records: self.records,
             led: self.leads() || led_before,
@@ -214,7 +230,7 @@ impl Replica {
 
     /// Begins the next epoch once everything of the previous one is durable here.
     pub(super) fn turn_epoch(&mut self, out: &mut Vec<Effect>) {
-        let Some(turn) = &self.turn else {
+        let Some(turn) = &self.epoch_change.ended else {
             return;
         };
         let is_durable = turn.records <= self.durable;
@@ -225,16 +241,15 @@ impl Replica {
         if !is_durable || self.acceptor.is_writing() {
             return;
         }
-        if let Some(EndedEpoch { next, led, .. }) = self.turn.take() {
+        if let Some(EndedEpoch { next, led, .. }) = self.epoch_change.ended.take() {
             self.acceptor.begin_epoch(&next, out);
-            self.goes_on_leading = led;
-            self.begins = Some(next);
+            self.epoch_change.begins = Some((next, led));
         }
     }
 
     /// Enters the new epoch, after the superblock with it is durable.
     pub(super) fn epoch_begun(&mut self, out: &mut Vec<Effect>) {
-        let Some(next) = self.begins.take() else {
+        let Some((next, leads_on)) = self.epoch_change.begins.take() else {
             return;
         };
         let leader = self.election.freshest().ballot.node;
@@ -250,7 +265,6 @@ impl Replica {
         let epoch = self.config.epoch();
         self.election.begin_epoch(epoch, self.now, goes_on);
         self.tell_leader(out);
-        let leads_on = core::mem::take(&mut self.goes_on_leading);
         if leads_on && self.may_stand() && !self.is_between_epochs() {
             self.stand(out);
         }

@@ -79,10 +79,7 @@ impl DiskPace {
     }
 
     pub(super) fn durable(&mut self, through: RecordNo, now: HostTime) {
-        if let Some((record, at)) = self.probe
-            && record <= through
-        {
-            self.probe = None;
+        if let Some((_, at)) = self.probe.take_if(|(record, _)| *record <= through) {
             let taken = now.since(at);
             self.mean = self.mean * (MEAN_OVER - 1) / MEAN_OVER + taken / MEAN_OVER;
         }

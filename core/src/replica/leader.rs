@@ -67,7 +67,7 @@ pub(super) struct Leading {
     queue: Queue,
     /// Whether the node wants an entry even without commands, because agreed time must be written.
     wants_entry: bool,
-    clock: AgreedClock,
+    pub(super) clock: AgreedClock,
     pub(super) clocks: ClockWatch,
     /// The progress in ending the epoch.
     pub(super) ending: Ending,
@@ -145,11 +145,6 @@ impl Leading {
         self.confirmed_round
     }
 
-    /// Advances agreed time to a stamp in the applied log.
-    pub(super) fn raise_clock(&mut self, stamp: ClusterTime) {
-        self.clock.raise(stamp);
-    }
-
     /// Whether this ballot's first own entry is decided. Before that, the leader may not know of
     /// everything that was decided earlier.
     pub(super) fn has_started(&self) -> bool {
@@ -169,17 +164,6 @@ impl Leading {
         }
     }
 
-    /// Takes what a voter's clock showed in its answer to a ping sent at `asked`.
-    pub(super) fn hear_clock(
-        &mut self,
-        node: NodeId,
-        clock_ns: u64,
-        asked: HostTime,
-        now: HostTime,
-    ) {
-        self.clock.hear(node, clock_ns, asked, now);
-    }
-
     pub(super) fn confirm(&mut self, round: u64, sent: HostTime, now: HostTime) {
         assert!(
             round > self.confirmed_round,
@@ -190,17 +174,9 @@ impl Leading {
     }
 
     pub(super) fn own_durable(&mut self, through: RecordNo) {
-        while let Some(Own { record, slot, .. }) = self.own.front().copied() {
-            if record > through {
-                break;
-            }
-            self.own_acked = self.own_acked.max(slot);
-            self.own.pop_front();
+        while let Some(own) = self.own.pop_front_if(|own| own.record <= through) {
+            self.own_acked = self.own_acked.max(own.slot);
         }
-    }
-
-    pub(super) const fn since(&self) -> HostTime {
-        self.since
     }
 
     /// When a quorum last answered, as far as this leader knows. The promises that elected it count
@@ -298,17 +274,13 @@ impl Leading {
         assert!(commit >= self.commit, "a commit is for ever");
         assert!(commit < self.next, "only what was proposed commits");
         self.commit = commit;
-        while let Some(first) = self.proposed.front_mut() {
-            if first.slot > commit {
-                break;
-            }
+        while let Some(first) = self.proposed.pop_front_if(|first| first.slot <= commit) {
             out.push(Effect::Decided {
                 slot: first.slot,
                 took: now.since(first.since),
-                traces: core::mem::take(&mut first.traces),
+                traces: first.traces,
             });
             self.proposed_bytes -= first.bytes;
-            self.proposed.pop_front();
         }
         if let Some(first) = self.proposed.front_mut() {
             first.at = first.at.max(now);
@@ -336,20 +308,16 @@ impl Replica {
     /// The slot up to which this server knows that everything is decided. A leader may know it
     /// before it has the values.
     pub(super) fn commit(&self) -> Slot {
-        match &self.role {
-            Role::Leading(leading) => leading.commit.max(self.log.decided()),
-            Role::Following | Role::Polling(_) | Role::Preparing(_) => self.log.decided(),
-        }
+        let commit = self.role.leading().map(Leading::commit);
+        commit.unwrap_or_default().max(self.log.decided())
     }
 
     /// Whether this server leads and made the entry of `slot`. Of all servers that apply an entry
     /// at most one says so, which lets it report the entry once. None does if the leader changes
     /// first.
     pub fn has_made(&self, slot: Slot) -> bool {
-        match &self.role {
-            Role::Leading(leading) => slot > leading.start,
-            Role::Following | Role::Polling(_) | Role::Preparing(_) => false,
-        }
+        let leading = self.role.leading();
+        leading.is_some_and(|leading| slot > leading.start)
     }
 
     /// Agreed time at `now`, if this server leads.
@@ -362,10 +330,7 @@ impl Replica {
 
     /// The agreed time that was last read, and when it was read, if this server leads.
     pub fn stamp_read(&self) -> Option<(ClusterTime, HostTime)> {
-        match &self.role {
-            Role::Leading(leading) => Some(leading.clock.last_read()),
-            Role::Following | Role::Polling(_) | Role::Preparing(_) => None,
-        }
+        self.role.leading().map(|leading| leading.clock.last_read())
     }
 
     /// Asks for an entry at the next flush, even without commands, because a deadline is due.

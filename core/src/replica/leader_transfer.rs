@@ -19,7 +19,7 @@ pub(super) use leader_history::LeaderHistory;
 
 use super::fitness::Space;
 use super::message::Message;
-use super::{Effect, Peer, Replica, Role, Until};
+use super::{Effect, Peer, Replica, Role};
 use crate::ids::{Ballot, NodeId};
 use crate::limits::{ELECTION_TIMEOUT, OPEN_SLOTS_MAX, PING_INTERVAL};
 use crate::time::HostTime;
@@ -81,11 +81,7 @@ impl Replica {
                 None => out.push(Effect::KeepsLeading { to }),
             }
         } else if let Some(leader) = self.leader() {
-            out.push(Effect::Send {
-                to: leader,
-                message: Message::HandOver { to },
-                until: Until::Now,
-            });
+            out.push(Effect::send(leader, Message::HandOver { to }));
         }
     }
 
@@ -121,10 +117,9 @@ impl Replica {
     /// Fit peers that have all that this leader has, or will have it in a moment.
     fn heirs(&self) -> impl Iterator<Item = (NodeId, &Peer)> {
         let lag_max = u64::try_from(OPEN_SLOTS_MAX).unwrap_or(u64::MAX);
-        self.fit_peers().filter(move |(node, _)| match &self.role {
-            Role::Leading(leading) => leading.lag(*node).is_some_and(|lag| lag <= lag_max),
-            Role::Following | Role::Polling(_) | Role::Preparing(_) => false,
-        })
+        let lag = |node| self.role.leading()?.lag(node);
+        self.fit_peers()
+            .filter(move |(node, _)| lag(*node).is_some_and(|lag| lag <= lag_max))
     }
 
     /// Whether `node` is in the preferred location for the leader, does not drain, and did not fail
@@ -256,11 +251,7 @@ impl Replica {
         if let Some(hand_over) = &mut leading.hand_over {
             hand_over.told_at = Some(now);
         }
-        out.push(Effect::Send {
-            to,
-            message: Message::TakeOver { ballot },
-            until: Until::Now,
-        });
+        out.push(Effect::send(to, Message::TakeOver { ballot }));
     }
 
     /// Stands for election at once, because the leader of `ballot` asks for it. Ignores a late

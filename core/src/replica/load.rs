@@ -1,7 +1,7 @@
 //! How full a replica's queues and its log in memory are.
 
 use super::acceptor::HINT_SLOTS;
-use super::{Bounds, Replica, Role};
+use super::{Bounds, Leading, Replica};
 use crate::limits::SNAPSHOT_CHUNKS_OPEN;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -35,29 +35,19 @@ impl Replica {
     /// The fill levels of the log in memory and of the queues.
     pub(crate) fn load(&self) -> Vec<Load> {
         let bounds = &self.bounds;
-        let waiting = match &self.role {
-            Role::Leading(leading) => leading.waiting(),
-            Role::Following | Role::Polling(_) | Role::Preparing(_) => 0,
-        };
+        let waiting = self.role.leading().map_or(0, Leading::waiting);
         let (window, bytes) = self.log.window_load();
         // After a restart, entries known to be decided only wait for missing ones before them. They
         // are not counted.
         let accepted = self.log.opens().filter(|(_, open)| open.ballot.is_some());
+        let (chunks, reads) = (self.transfer.unwritten(), self.reads.len());
         vec![
             window,
             bytes,
             Load::of("open slots", accepted.count(), open_max(bounds)),
-            Load::of(
-                "fetched chunks",
-                self.transfer.unwritten(),
-                SNAPSHOT_CHUNKS_OPEN,
-            ),
+            Load::of("fetched chunks", chunks, SNAPSHOT_CHUNKS_OPEN),
             Load::of("proposals", waiting, bounds.proposals),
-            Load::of(
-                "reads that wait for a round",
-                self.reads.len(),
-                bounds.reads,
-            ),
+            Load::of("reads that wait for a round", reads, bounds.reads),
         ]
     }
 }

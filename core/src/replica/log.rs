@@ -41,7 +41,7 @@ impl Default for Window {
     }
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Log {
     decided: Slot,
     bounds: Window,
@@ -64,20 +64,11 @@ impl Log {
         recovered: Vec<RecoveredEntry>,
     ) -> Self {
         let mut log = Self {
-            stop: None,
-            started: Start::default(),
             decided,
-            bounds: Window::default(),
-            window: VecDeque::new(),
-            window_bytes: 0,
-            open: BTreeMap::new(),
+            ..Self::default()
         };
         for found in recovered.into_iter().filter(|found| found.slot > decided) {
-            let RecoveredEntry {
-                slot,
-                ballot,
-                entry,
-            } = found;
+            let (slot, ballot, entry) = (found.slot, found.ballot, found.entry);
             let is_old = ballot.is_some_and(|ballot| ballot.epoch < membership.epoch());
             if is_old && slot > membership.base() {
                 continue;

@@ -33,28 +33,20 @@ pub(super) struct Piece {
 impl Piece {
     /// The message that reports this part to the candidate of `ballot`.
     pub(super) fn under(self, ballot: Ballot) -> Message {
-        let Self {
-            first,
-            next,
-            decided,
-            heard,
-            started,
-            reports,
-        } = self;
         Message::Promise {
             ballot,
-            first,
-            next,
-            decided,
-            heard,
-            started,
-            reports,
+            first: self.first,
+            next: self.next,
+            decided: self.decided,
+            heard: self.heard,
+            started: self.started,
+            reports: self.reports,
         }
     }
 }
 
 /// The parts of one voter's promise that have arrived.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 struct Gathered {
     decided: Slot,
     heard: TimeHeard,
@@ -68,11 +60,8 @@ struct Gathered {
 impl Gathered {
     fn new(first: Slot) -> Self {
         Self {
-            decided: Slot::new(0),
-            heard: TimeHeard::default(),
-            started: Start::default(),
-            parts: BTreeMap::new(),
             missing: Some(first),
+            ..Self::default()
         }
     }
 

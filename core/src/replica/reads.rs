@@ -5,7 +5,7 @@
 //! that. All reads of one flush share a round.
 
 use super::message::Message;
-use super::{Effect, Replica, Role, Until};
+use super::{Effect, Replica, Role};
 use crate::ids::{NodeId, Slot};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -57,12 +57,7 @@ impl Replica {
             let by = self.config.me();
             self.reads.add(Asked { by, nonce }, self.bounds.reads);
         } else if let Some(to) = self.leader() {
-            let message = Message::ReadIndex { nonce };
-            out.push(Effect::Send {
-                to,
-                message,
-                until: Until::Now,
-            });
+            out.push(Effect::send(to, Message::ReadIndex { nonce }));
         }
     }
 
@@ -100,21 +95,14 @@ impl Replica {
             return;
         };
         let stamp = leading.stamp(now);
-        while let Some(Waiting { round, slot, asked }) = self.reads.waiting.front().copied() {
-            if round > confirmed {
-                break;
-            }
-            self.reads.waiting.pop_front();
+        let is_confirmed = |read: &mut Waiting| read.round <= confirmed;
+        while let Some(Waiting { slot, asked, .. }) = self.reads.waiting.pop_front_if(is_confirmed)
+        {
             let nonce = asked.nonce;
             out.push(if asked.by == self.config.me() {
                 Effect::ReadAt { nonce, slot, stamp }
             } else {
-                let message = Message::ReadAt { nonce, slot, stamp };
-                Effect::Send {
-                    to: asked.by,
-                    message,
-                    until: Until::Now,
-                }
+                Effect::send(asked.by, Message::ReadAt { nonce, slot, stamp })
             });
         }
     }

@@ -4,7 +4,7 @@
 use super::fitness::Fitness;
 use super::message::{Beat, Message};
 use super::quorum::reached;
-use super::{Effect, Replica, Role, Until};
+use super::{Effect, Replica, Role};
 use crate::ids::{Ballot, Boot, NodeId, Slot};
 use crate::limits::PING_INTERVAL;
 use crate::time::HostTime;
@@ -96,11 +96,7 @@ impl Replica {
             mark: self.config.shared().mark(),
             digest: self.digest,
         };
-        out.push(Effect::Send {
-            to,
-            message,
-            until: Until::Now,
-        });
+        out.push(Effect::send(to, message));
     }
 
     pub(super) fn on_ping(
@@ -123,11 +119,7 @@ impl Replica {
             clock_ns: self.now.as_nanos(),
             fitness: self.fitness(),
         };
-        out.push(Effect::Send {
-            to: from,
-            message,
-            until: Until::Now,
-        });
+        out.push(Effect::send(from, message));
     }
 
     pub(super) fn on_pong(&mut self, from: NodeId, pong: &Pong, out: &mut Vec<Effect>) {
@@ -138,10 +130,8 @@ impl Replica {
         self.acceptor.see(pong.promised);
         self.catchup.learn(from, pong.decided);
         let now = self.now;
-        let leads_at = match &self.role {
-            Role::Leading(leading) => Some((leading.ballot(), leading.first_round())),
-            Role::Following | Role::Polling(_) | Role::Preparing(_) => None,
-        };
+        let leading = self.role.leading();
+        let leads_at = leading.map(|leading| (leading.ballot(), leading.first_round()));
         let was_silent = self.peers.get(&from).is_some_and(|peer| !self.hears(peer));
         if was_silent && self.leader() == Some(from) {
             // What was sent to the leader meanwhile is lost, and the pause between retries has
@@ -170,7 +160,7 @@ impl Replica {
                 let round = (pong.round, asked);
                 leading.clocks.hear(from, pong.clock_ns, round, now);
                 if self.config.votes(from) {
-                    leading.hear_clock(from, pong.clock_ns, asked, now);
+                    leading.clock.hear(from, pong.clock_ns, asked, now);
                 }
             }
             self.confirm_rounds(out);

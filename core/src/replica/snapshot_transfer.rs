@@ -21,7 +21,7 @@
 
 use super::fitness::Space;
 use super::message::Message;
-use super::{Effect, Replica, Until};
+use super::{Effect, FetchedChunk, Replica};
 use crate::config::Membership;
 use crate::ids::{NodeId, Slot, SnapshotId};
 use crate::limits::{
@@ -29,8 +29,7 @@ use crate::limits::{
     SNAPSHOT_WISH_WAIT_MAX, TRANSFER_PATIENCE,
 };
 use crate::time::HostTime;
-use alloc::collections::BTreeMap;
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::time::Duration;
@@ -319,7 +318,7 @@ impl Replica {
         if let Some(Kept { id, chunks }) = self.transfer.newest
             && id.slot >= first
         {
-            self.say(peer, Message::SnapshotOffer { id, chunks }, out);
+            out.push(Effect::send(peer, Message::SnapshotOffer { id, chunks }));
         }
     }
 
@@ -332,7 +331,10 @@ impl Replica {
         out: &mut Vec<Effect>,
     ) {
         match bytes {
-            Some(bytes) => self.say(peer, Message::SnapshotChunk { id, index, bytes }, out),
+            Some(bytes) => out.push(Effect::send(
+                peer,
+                Message::SnapshotChunk { id, index, bytes },
+            )),
             None => self.offer_snapshot(peer, Slot::new(0), out),
         }
     }
@@ -423,13 +425,13 @@ impl Replica {
             incoming.silent = 0;
         }
         for (index, bytes) in ready {
-            out.push(Effect::Receive {
+            out.push(Effect::Receive(FetchedChunk {
                 from,
                 id,
                 index,
                 chunks,
                 bytes,
-            });
+            }));
         }
         self.ask_chunks(out);
     }
@@ -477,7 +479,7 @@ impl Replica {
         wish.ask_at = now.plus(SNAPSHOT_WISH_EVERY);
         let SnapshotRequest { from, asked, .. } = *wish;
         if let Some(peer) = asked {
-            self.say(peer, Message::SnapshotWish { from }, out);
+            out.push(Effect::send(peer, Message::SnapshotWish { from }));
         }
     }
 
@@ -517,7 +519,7 @@ impl Replica {
         };
         let (id, source) = (incoming.id, incoming.source);
         for index in incoming.wanted() {
-            self.say(source, Message::SnapshotGet { id, index }, out);
+            out.push(Effect::send(source, Message::SnapshotGet { id, index }));
         }
     }
 
@@ -582,17 +584,9 @@ impl Replica {
         self.say_caught_up(out);
         if let Some(incoming) = incoming {
             let from = self.log.decided().next();
-            self.say(incoming.source, Message::CatchUp { from }, out);
+            out.push(Effect::send(incoming.source, Message::CatchUp { from }));
         }
         true
-    }
-
-    fn say(&self, to: NodeId, message: Message, out: &mut Vec<Effect>) {
-        out.push(Effect::Send {
-            to,
-            message,
-            until: Until::Now,
-        });
     }
 }
 

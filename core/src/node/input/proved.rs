@@ -43,11 +43,8 @@ impl Convert {
             } else {
                 part.mode.name().to_owned()
             };
-            let name = part
-                .key
-                .to_string()
-                .replace('\\', "\\\\")
-                .replace('"', "\\\"");
+            let name = part.key.to_string().replace('\\', "\\\\");
+            let name = name.replace('"', "\\\"");
             said += &format!("{between}\"{name}\" {how}");
         }
         said
@@ -68,32 +65,14 @@ impl Convert {
 /// A write as text for a signature. It omits fields that are not set, and has the value in hex
 /// digits.
 pub fn said(write: &Write) -> String {
+    let hex =
+        |value: &Bytes| -> String { value.iter().map(|byte| format!("{byte:02x}")).collect() };
+    let (labels, taints) = (write.labels.as_ref(), write.taints.as_ref());
     let mut said = Vec::new();
     said.extend(write.expect.map(|version| format!("version={version}")));
-    let hex = |value: &Bytes| {
-        value
-            .iter()
-            .map(|byte| format!("{byte:02x}"))
-            .collect::<String>()
-    };
-    said.extend(
-        write
-            .value
-            .as_ref()
-            .map(|value| format!("value={}", hex(value))),
-    );
-    said.extend(
-        write
-            .labels
-            .as_ref()
-            .map(|labels| format!("labels={labels}")),
-    );
-    said.extend(
-        write
-            .taints
-            .as_ref()
-            .map(|taints| format!("taints={taints}")),
-    );
+    said.extend(write.value.iter().map(|of| format!("value={}", hex(of))));
+    said.extend(labels.map(|labels| format!("labels={labels}")));
+    said.extend(taints.map(|taints| format!("taints={taints}")));
     said.join(" ")
 }
 
@@ -167,19 +146,14 @@ impl Proof {
         if !self.bound.as_deref().is_none_or(is_open) {
             return None;
         }
-        let mut signed = self.clone();
-        let signature = by.sign(
-            act,
-            &TokenText {
-                key: Some(key),
-                ..self.text()
-            },
-        );
-        signed.bound = Some(Box::new(Bound {
-            key,
-            signature: Some(signature),
-        }));
-        Some(signed)
+        let mut text = self.text();
+        text.key = Some(key);
+        let signature = Some(by.sign(act, &text));
+        let bound = Some(Box::new(Bound { key, signature }));
+        Some(Self {
+            bound,
+            ..self.clone()
+        })
     }
 }
 

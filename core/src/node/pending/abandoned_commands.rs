@@ -5,7 +5,7 @@
 //! refused as long as the commands of those that left are remembered. The numbers that the log
 //! tells apart bound how many there are.
 
-use super::{Pending, Waiting};
+use super::Pending;
 use crate::replica::message::Refused;
 use crate::time::ClusterTime;
 use bytes::Bytes;
@@ -40,10 +40,5 @@ impl Pending {
                 self.left.remove(&number);
             }
         }
-    }
-
-    /// The command that a caller left, if the log answers it after all.
-    pub(super) fn take_left(&mut self, number: u64) -> Option<Waiting> {
-        self.left.remove(&number)
     }
 }

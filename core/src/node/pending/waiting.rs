@@ -5,7 +5,7 @@ use crate::ids::{Tag, TraceId, ZoneId};
 use crate::limits::FORWARD_RETRY;
 use crate::machine::command::Client;
 use crate::node::input::Request;
-use crate::replica::message::Refused;
+use crate::replica::message::{Proposal, Refused};
 use crate::time::{ClusterTime, HostTime};
 use alloc::boxed::Box;
 use bytes::Bytes;
@@ -57,6 +57,15 @@ pub(in crate::node) struct Waiting {
 }
 
 impl Waiting {
+    /// The proposal of the command, which has this number.
+    pub(super) fn proposal(&self, number: u64) -> Proposal {
+        Proposal {
+            number,
+            command: self.command.clone(),
+            trace: self.caller.trace,
+        }
+    }
+
     /// Whether it is certain that the command was not and will not be done.
     pub(super) const fn was_never_appended(&self) -> bool {
         self.sends == 0 || self.sends == 1 && self.refused.is_some()

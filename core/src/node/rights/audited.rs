@@ -66,15 +66,12 @@ pub(super) fn allowed(request: &Request, user: &str, zone: &str) -> Option<Findi
         return None;
     }
     let (verb, lock) = match need(&request.ask) {
-        RequiredRight::Identity | RequiredRight::Everything(Verb::Read) => return None,
-        RequiredRight::Locks {
-            verb: Verb::Read, ..
-        } => return None,
+        RequiredRight::Identity => return None,
         RequiredRight::Locks { verb, named, .. } => (verb, named.first().map(|key| (*key).clone())),
         RequiredRight::Everything(verb) => (verb, None),
         RequiredRight::Secret => (Verb::Admin, None),
     };
-    Some(Finding::Allowed {
+    (verb != Verb::Read).then(|| Finding::Allowed {
         user: user.into(),
         verb,
         lock,

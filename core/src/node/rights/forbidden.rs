@@ -4,7 +4,7 @@
 use crate::config::{Locks, Verb, command, service_of};
 use crate::machine::key::{Key, locks_text};
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString};
 use core::fmt;
 
 /// A user without the right for a request.
@@ -37,60 +37,40 @@ pub enum DeniedTarget {
 
 impl fmt::Display for Forbidden {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            user, verb, zone, ..
-        } = self;
+        let (user, verb, zone) = (&self.user, &self.verb, self.zone.as_str());
         let name = verb.name();
         // A right without limits for users of a service would lift those of the service.
         let is_served = *verb == Verb::Lock && service_of(user) != user;
         let limit = if is_served { " --max-locks N" } else { "" };
-        let allow = |right: &str, zone| format!("{}{limit}", command(user, right, zone));
-        match &self.wish {
+        let may_not = |what: &str| format!("may not {name} {what} in zone {zone}");
+        let any_locks = format!("{name} LOCKS");
+        let (problem, right, zone) = match &self.wish {
             DeniedTarget::Lock(key) => {
                 // In a right, a `*` outside of quotes would stand for many locks.
                 let lock = locks_text(&Locks::One(key.as_bytes().into()));
-                let allow = allow(&format!("{name} {lock}"), zone);
-                write!(
-                    f,
-                    "user {user} may not {name} {key} in zone {zone}; an admin can allow it: {allow}"
-                )
+                (may_not(&key.to_string()), format!("{name} {lock}"), zone)
             }
-            DeniedTarget::AnyLock => {
-                let allow = allow(&format!("{name} LOCKS"), zone);
-                write!(
-                    f,
-                    "user {user} may not {name} any lock in zone {zone}; an admin can allow it: {allow}"
-                )
-            }
+            DeniedTarget::AnyLock => (may_not("any lock"), any_locks, zone),
             DeniedTarget::OtherLock => {
-                let allow = allow(&format!("{name} LOCKS"), zone);
-                write!(
-                    f,
-                    "user {user} may not {name} all locks of this claim or session in zone {zone}; an admin can allow it: \
-                     {allow}"
-                )
+                let what = "all locks of this claim or session";
+                (may_not(what), any_locks, zone)
             }
             DeniedTarget::Cluster if *verb == Verb::Admin => {
-                let allow = allow("admin", "default");
-                write!(
-                    f,
-                    "user {user} is not an admin; an admin can allow it: {allow}"
-                )
+                ("is not an admin".into(), "admin".into(), "default")
             }
             DeniedTarget::Cluster => {
-                let allow = allow(&format!("{name} *"), "*");
-                write!(
-                    f,
-                    "user {user} may not {name} what all zones share; an admin can allow it: {allow}"
-                )
+                let problem = format!("may not {name} what all zones share");
+                (problem, format!("{name} *"), "*")
             }
             DeniedTarget::LetIn => {
                 let what = "only an operator with the token key can admit servers";
-                write!(
+                return write!(
                     f,
                     "user {user} may not do this: {what}; add --root with a server's data directory"
-                )
+                );
             }
-        }
+        };
+        let allow = format!("{}{limit}", command(user, &right, zone));
+        write!(f, "user {user} {problem}; an admin can allow it: {allow}")
     }
 }

@@ -5,8 +5,7 @@ use crate::config::{Identity, Reach, Unauthenticated, Verb};
 use crate::ids::ZoneId;
 use crate::machine::Found;
 use crate::machine::answer::{Answer, Event, Refusal};
-use crate::machine::key::Key;
-use crate::node::output::{Failure, Output, Reply};
+use crate::node::output::{Failure, Output};
 use crate::node::pending::say_unknown;
 use crate::node::{Node, Proofs, Secrets};
 use crate::replica::Effect;
@@ -60,8 +59,7 @@ impl Node {
         }
         for (tag, why) in barred {
             self.gone(tag, false, effects, out);
-            let reply = Reply::Failed(why);
-            out.push(Output::Reply { tag, reply });
+            out.push(Output::failed(tag, why));
         }
     }
 
@@ -74,7 +72,7 @@ impl Node {
                 answer: Answer::Refused(Refusal::WaitTimeout { .. }),
             } = event
             {
-                say_unknown(self.pending.ended(*ticket).tags.into_keys().collect(), out);
+                say_unknown(self.pending.ended(*ticket).tags.into_keys(), out);
             }
         }
     }
@@ -102,15 +100,11 @@ impl Node {
         let is_meant = |lock: &[u8]| reach.has(lock);
         let lock = self.machine.lock_besides(zone, found, is_meant)?;
         let user = self.user(who.principal).ok()?;
-        Some(self.may_not_lock(&who.name(user.name()), zone, lock))
-    }
-
-    fn may_not_lock(&self, user: &str, zone: ZoneId, lock: Key) -> Failure {
-        Failure::Forbidden(Box::new(Forbidden {
-            user: user.into(),
+        Some(Failure::Forbidden(Box::new(Forbidden {
+            user: who.name(user.name()).into_owned(),
             verb: Verb::Lock,
             wish: DeniedTarget::Lock(lock),
             zone: self.name_of(zone),
-        }))
+        })))
     }
 }

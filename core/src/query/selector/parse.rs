@@ -141,11 +141,9 @@ impl Parser<'_> {
 
     fn tag(&mut self) -> Read<u8> {
         let wrong = self.wrong("a type, such as u8 or string");
-        let word = self
-            .reader
-            .word(|letter| letter.is_ascii_alphanumeric(), "a type");
-        let word = word.map_err(|_| wrong.clone())?;
-        tag_of(word).ok_or(wrong)
+        let is_letter = |letter: char| letter.is_ascii_alphanumeric();
+        let word = self.reader.word(is_letter, "a type");
+        word.ok().and_then(tag_of).ok_or(wrong)
     }
 
     fn count(&mut self) -> Read<Node> {
@@ -176,15 +174,8 @@ pub(in crate::query) fn name(reader: &mut Reader<'_>) -> Read<String> {
     Ok(name)
 }
 
-fn one_or(mut nodes: Vec<Node>, list: fn(Vec<Node>) -> Node) -> Node {
-    match nodes.pop() {
-        Some(only) if nodes.is_empty() => only,
-        Some(last) => {
-            nodes.push(last);
-            list(nodes)
-        }
-        None => list(nodes),
-    }
+fn one_or(nodes: Vec<Node>, list: fn(Vec<Node>) -> Node) -> Node {
+    <[Node; 1]>::try_from(nodes).map_or_else(list, |[only]| only)
 }
 
 /// Describes an error in a name or a value that begins at `offset`.

@@ -4,7 +4,7 @@ use super::Leading;
 use crate::ids::NodeId;
 use crate::limits::PROPOSALS_MAX;
 use crate::replica::message::{Message, Proposal, Refused};
-use crate::replica::{Effect, Replica, Role, Until};
+use crate::replica::{Effect, Replica, Role};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
@@ -54,12 +54,7 @@ impl Replica {
         out.push(if to == self.config.me() {
             Effect::Refused { numbers, reason }
         } else {
-            let message = Message::Refuse { numbers, reason };
-            Effect::Send {
-                to,
-                message,
-                until: Until::Now,
-            }
+            Effect::send(to, Message::Refuse { numbers, reason })
         });
     }
 
@@ -92,23 +87,13 @@ impl Replica {
             let is_full = bytes + proposal.command.len() > self.bounds.batch_bytes
                 || proposals.len() == PROPOSALS_MAX;
             if is_full && !proposals.is_empty() {
-                let message = Message::Forward {
-                    proposals: core::mem::take(&mut proposals),
-                };
-                out.push(Effect::Send {
-                    to: leader,
-                    message,
-                    until: Until::Now,
-                });
+                let proposals = core::mem::take(&mut proposals);
+                out.push(Effect::send(leader, Message::Forward { proposals }));
                 bytes = 0;
             }
             bytes += proposal.command.len();
             proposals.push(proposal);
         }
-        out.push(Effect::Send {
-            to: leader,
-            message: Message::Forward { proposals },
-            until: Until::Now,
-        });
+        out.push(Effect::send(leader, Message::Forward { proposals }));
     }
 }

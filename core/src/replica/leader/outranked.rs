@@ -18,7 +18,7 @@ use super::Leading;
 use crate::ids::Ballot;
 use crate::limits::{ELECTION_TIMEOUT, PING_INTERVAL};
 use crate::replica::message::Message;
-use crate::replica::{Effect, Replica, Role, Until};
+use crate::replica::{Effect, Replica, Role};
 use crate::time::HostTime;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -76,11 +76,8 @@ impl Replica {
         let heard = self.peers.values().filter(|peer| self.hears(peer));
         let promised = heard.map(|peer| peer.promised).max();
         if let Some(promised) = promised.filter(|promised| *promised > ballot) {
-            out.push(Effect::Send {
-                to: leader,
-                message: Message::Outranked { ballot, promised },
-                until: Until::Now,
-            });
+            let message = Message::Outranked { ballot, promised };
+            out.push(Effect::send(leader, message));
         }
     }
 

@@ -6,7 +6,7 @@ use crate::ids::{Ballot, NodeId, Slot};
 use crate::replica::fitness::Space;
 use crate::replica::log::Log;
 use crate::replica::message::Message;
-use crate::replica::{Effect, Replica, Role, Until};
+use crate::replica::{Effect, Replica, Role};
 use crate::time::HostTime;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -117,6 +117,13 @@ impl Replica {
         } else {
             IN_FLIGHT_AT_FIRST
         };
+        let accept = |first, entries| Message::Accept {
+            ballot,
+            base,
+            first,
+            entries,
+            commit,
+        };
         for (peer, progress) in &mut leading.progress {
             while progress.next < next && progress.in_flight.len() < in_flight_max {
                 let first = progress.next;
@@ -128,34 +135,11 @@ impl Replica {
                 progress.next = Slot::new(first.get() + count);
                 progress.in_flight.push_back(progress.next.before());
                 progress.commit_told = commit;
-                let message = Message::Accept {
-                    ballot,
-                    base,
-                    first,
-                    entries,
-                    commit,
-                };
-                out.push(Effect::Send {
-                    to: *peer,
-                    message,
-                    until: Until::Now,
-                });
+                out.push(Effect::send(*peer, accept(first, entries)));
             }
             if progress.commit_told < commit {
                 progress.commit_told = commit;
-                let first = progress.next;
-                let message = Message::Accept {
-                    ballot,
-                    base,
-                    first,
-                    entries: Vec::new(),
-                    commit,
-                };
-                out.push(Effect::Send {
-                    to: *peer,
-                    message,
-                    until: Until::Now,
-                });
+                out.push(Effect::send(*peer, accept(progress.next, Vec::new())));
             }
         }
     }

@@ -6,6 +6,7 @@ use crate::config::Membership;
 use crate::config::{Config, Member};
 use crate::ids::{Ballot, Boot, ClusterId, Round, Seed};
 use crate::limits::PIN_NEWER_MAX;
+use crate::replica::Until;
 use crate::replica::record::Recovered;
 use alloc::vec;
 use core::time::Duration;
@@ -81,7 +82,7 @@ fn asked(effects: &[Effect]) -> Vec<(u64, u32)> {
 
 fn received(effects: &[Effect]) -> Vec<u32> {
     let received = effects.iter().filter_map(|effect| match effect {
-        Effect::Receive { index, .. } => Some(*index),
+        Effect::Receive(chunk) => Some(chunk.index),
         _ => None,
     });
     received.collect()
