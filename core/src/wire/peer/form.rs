@@ -1,23 +1,18 @@
 //! The encoding of messages. A message has a head of plain numbers, followed by the raw bytes of
 //! entries and commands, whose lengths the head lists.
 //!
-//! The head is postcard: the number of the message, then its fields in the order that [`Head`] has. Slots,
-//! rounds and epochs are below 2^62, or the frame is refused. [`Message`] tells what each message means.
+//! The head is postcard: the number of the message, then its fields in the order of its row in
+//! `heads!`. The order of the fields and variants of their types is part of the format, too. Slots,
+//! rounds and epochs are below 2^62, or the frame is refused. [`Message`] tells what each message
+//! means.
 
-use super::FrameError;
+use super::{FrameError, ends_at};
 use crate::config::ConfigVersion;
 use crate::entry::{Entry, Start};
 use crate::ids::{Ballot, NodeId, Slot, SnapshotId, TraceId};
 use crate::limits::PROPOSALS_MAX;
 use crate::replica::fitness::Fitness;
-use crate::replica::fitness::Space;
-use crate::replica::message::Beat;
-use crate::replica::message::Digest;
-use crate::replica::message::Message;
-use crate::replica::message::Proposal;
-use crate::replica::message::Refused;
-use crate::replica::message::Report;
-use crate::replica::message::TimeHeard;
+use crate::replica::message::{Beat, Digest, Message, Proposal, Refused, Report, TimeHeard};
 use crate::time::ClusterTime;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -29,194 +24,101 @@ use serde::{Deserialize, Serialize};
 /// The most parts of one message. Every list below is checked against it while it is read.
 const PARTS_MAX: usize = PROPOSALS_MAX;
 
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(super) struct BeatForm(Ballot, u64, ClusterTime);
-
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(super) struct TimeHeardForm(Ballot, ClusterTime);
-
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(super) struct StartForm(Ballot, Slot);
-
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(super) enum SpaceForm {
-    Enough,
-    Low,
-    Full,
-}
-
-/// Whether the sender hears a quorum, its disk space, whether it stops, latency of its disk in µs.
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(super) struct FitnessForm(bool, SpaceForm, bool, u32);
-
 /// The length of a part.
 type Len = u32;
+/// Of each entry its slot, its ballot, and its length.
 type ReportList = List<(Slot, Ballot, Len)>;
+/// Of each command its number, its trace id or 0, and its length.
+type ProposalList = List<(u64, TraceId, Len)>;
 
-// The order of the variants is their number on the wire, from 0. New ones go to the end.
-/// The head of a message. Each variant names its fields in their order; a length is that of a raw part.
-#[derive(Serialize, Deserialize)]
-pub(super) enum Head {
-    /// Round, leader heard, last decided slot, mark of the configuration applied; last slot applied and the
-    /// digest of the state there, if the sender keeps locks.
-    Ping(u64, BeatForm, Slot, ConfigVersion, Option<(Slot, u64)>),
-    /// Round, promised ballot, leader heard, last decided slot, clock in ns, fitness.
-    Pong(u64, Ballot, BeatForm, Slot, u64, FitnessForm),
-    /// Ballot, last decided slot.
-    PreVote(Ballot, Slot),
-    /// Ballot, whether it is granted, promised ballot.
-    PreVoteReply(Ballot, bool, Ballot),
-    /// Ballot, first slot wanted, whether more promises may come.
-    Prepare(Ballot, Option<Slot>, bool),
-    /// Ballot, first slot of this part, first slot of the next part, last decided slot, time heard, latest start of a
-    /// leader in the log; slot, ballot and length of each entry.
-    Promise(
-        Ballot,
-        Slot,
-        Option<Slot>,
-        Slot,
-        TimeHeardForm,
-        StartForm,
-        ReportList,
-    ),
-    /// Ballot, base, first slot, last slot to commit, length of each entry.
-    Accept(Ballot, Slot, Slot, Slot, List<Len>),
-    /// Ballot, last slot accepted.
-    Accepted(Ballot, Slot),
-    /// Ballot, promised ballot, first slot that is missing.
-    Nack(Ballot, Ballot, Slot),
-    /// First slot wanted.
-    CatchUp(Slot),
-    /// First slot, last decided slot, length of each entry.
-    Decided(Slot, Slot, List<Len>),
-    /// Number of the read.
-    ReadIndex(u64),
-    /// Number of the read, slot to apply first, agreed time.
-    ReadAt(u64, Slot, ClusterTime),
-    /// Of each command its number, its trace id or 0, and its length.
-    Forward(List<(u64, TraceId, Len)>),
-    /// Reason, numbers of the commands.
-    Refuse(RefusedForm, List<u64>),
-    /// Slot and hash of the snapshot, number of its chunks.
-    SnapshotOffer(SnapshotId, u32),
-    /// Slot and hash of the snapshot, index of the chunk.
-    SnapshotGet(SnapshotId, u32),
-    /// Slot and hash of the snapshot, index of the chunk, length.
-    SnapshotChunk(SnapshotId, u32, Len),
-    /// The next leader, if one is named.
-    HandOver(Option<NodeId>),
-    /// Ballot of the leader.
-    TakeOver(Ballot),
-    /// Ballot of the leader, promised ballot.
-    Outranked(Ballot, Ballot),
-    /// The slot that the snapshot must cover.
-    SnapshotWish(Slot),
-}
+/// Defines the head of each message, and both conversions. A row names the fields that the head has
+/// as they are. After `+` follows a list or raw bytes, with the type that stands for them in the
+/// head. The methods of [`Sending`] and [`Parts`] with the name of that field convert them.
+macro_rules! heads {
+    ($($variant:ident($($field:ident: $type:ty),*) $(+ $last:ident: $listed:ty)?;)*) => {
+        /// The head of a message.
+        #[derive(Serialize, Deserialize)]
+        pub(super) enum Head {
+            $($variant($($type,)* $($listed)?),)*
+        }
 
-#[derive(Serialize, Deserialize)]
-pub(super) enum RefusedForm {
-    NotLeader,
-    Busy,
-    DiskFull,
-}
+        impl Head {
+            /// The head of `message`. Its raw bytes are added to `parts` without a copy.
+            pub(super) fn of(message: &Message, parts: &mut Sending) -> Self {
+                match message {
+                    $(Message::$variant { $($field,)* $($last)? } => {
+                        Self::$variant($(*$field,)* $(parts.$last($last))?)
+                    })*
+                }
+            }
 
-// One message per line reads best as a table.
-#[rustfmt::skip]
-impl Head {
-    /// The head of `message`. Its raw bytes are added to `parts` without a copy.
-    pub(super) fn of(message: &Message, parts: &mut Vec<Bytes>) -> Self {
-        use Message as M;
-        match message {
-            M::Ping { round, beat, decided, mark, digest } => {
-                let digest = digest.map(|digest| (digest.slot, digest.hash));
-                Self::Ping(*round, beat_form(beat), *decided, *mark, digest)
-            }
-            M::Pong { round, promised, beat, decided, clock_ns, fitness } => {
-                Self::Pong(*round, *promised, beat_form(beat), *decided, *clock_ns, fitness_form(*fitness))
-            }
-            M::PreVote { ballot, decided } => Self::PreVote(*ballot, *decided),
-            M::PreVoteReply { ballot, granted, promised } => Self::PreVoteReply(*ballot, *granted, *promised),
-            M::Prepare { ballot, from, goes_on } => Self::Prepare(*ballot, *from, *goes_on),
-            M::Promise { ballot, first, next, decided, heard, started, reports } => {
-                let report = |report: &Report| (report.slot, report.ballot, push(parts, report.entry.bytes()));
-                let (heard, started) = (TimeHeardForm(heard.ballot, heard.stamp), StartForm(started.ballot, started.slot));
-                Self::Promise(*ballot, *first, *next, *decided, heard, started, List::of(reports.iter().map(report)))
-            }
-            M::Accept { ballot, base, first, entries, commit } => {
-                Self::Accept(*ballot, *base, *first, *commit, entry_list(entries, parts))
-            }
-            M::Accepted { ballot, upto } => Self::Accepted(*ballot, *upto),
-            M::Nack { ballot, promised, want } => Self::Nack(*ballot, *promised, *want),
-            M::CatchUp { from } => Self::CatchUp(*from),
-            M::Decided { first, entries, decided } => Self::Decided(*first, *decided, entry_list(entries, parts)),
-            M::ReadIndex { nonce } => Self::ReadIndex(*nonce),
-            M::ReadAt { nonce, slot, stamp } => Self::ReadAt(*nonce, *slot, *stamp),
-            M::Forward { proposals } => {
-                let proposal = |one: &Proposal| (one.number, one.trace, push(parts, &one.command));
-                Self::Forward(List::of(proposals.iter().map(proposal)))
-            }
-            M::SnapshotOffer { id, chunks } => Self::SnapshotOffer(*id, *chunks),
-            M::HandOver { to } => Self::HandOver(*to),
-            M::TakeOver { ballot } => Self::TakeOver(*ballot),
-            M::Outranked { ballot, promised } => Self::Outranked(*ballot, *promised),
-            M::SnapshotWish { from } => Self::SnapshotWish(*from),
-            M::SnapshotGet { id, index } => Self::SnapshotGet(*id, *index),
-            M::SnapshotChunk { id, index, bytes } => Self::SnapshotChunk(*id, *index, push(parts, bytes)),
-            M::Refuse { numbers, reason } => {
-                let reason = match reason {
-                    Refused::NotLeader => RefusedForm::NotLeader,
-                    Refused::Busy => RefusedForm::Busy,
-                    Refused::DiskFull => RefusedForm::DiskFull,
-                };
-                Self::Refuse(reason, List::of(numbers.iter().copied()))
+            /// Decodes the message. Its raw bytes are slices of the frame.
+            pub(super) fn message(self, parts: &mut Parts<'_>) -> Result<Message, FrameError> {
+                Ok(match self {
+                    $(Self::$variant($($field,)* $($last)?) => {
+                        Message::$variant { $($field,)* $($last: parts.$last($last)?)? }
+                    })*
+                })
             }
         }
+    };
+}
+
+// The order of the rows is their number on the wire, from 0. New ones go to the end.
+heads! {
+    Ping(round: u64, beat: Beat, decided: Slot, mark: ConfigVersion, digest: Option<Digest>);
+    Pong(round: u64, promised: Ballot, beat: Beat, decided: Slot, clock_ns: u64, fitness: Fitness);
+    PreVote(ballot: Ballot, decided: Slot);
+    PreVoteReply(ballot: Ballot, granted: bool, promised: Ballot);
+    Prepare(ballot: Ballot, from: Option<Slot>, goes_on: bool);
+    Promise(
+        ballot: Ballot, first: Slot, next: Option<Slot>, decided: Slot, heard: TimeHeard,
+        started: Start
+    ) + reports: ReportList;
+    Accept(ballot: Ballot, base: Slot, first: Slot, commit: Slot) + entries: List<Len>;
+    Accepted(ballot: Ballot, upto: Slot);
+    Nack(ballot: Ballot, promised: Ballot, want: Slot);
+    CatchUp(from: Slot);
+    Decided(first: Slot, decided: Slot) + entries: List<Len>;
+    ReadIndex(nonce: u64);
+    ReadAt(nonce: u64, slot: Slot, stamp: ClusterTime);
+    Forward() + proposals: ProposalList;
+    Refuse(reason: Refused) + numbers: List<u64>;
+    SnapshotOffer(id: SnapshotId, chunks: u32);
+    SnapshotGet(id: SnapshotId, index: u32);
+    SnapshotChunk(id: SnapshotId, index: u32) + bytes: Len;
+    HandOver(to: Option<NodeId>);
+    TakeOver(ballot: Ballot);
+    Outranked(ballot: Ballot, promised: Ballot);
+    SnapshotWish(from: Slot);
+}
+
+/// Gathers the parts of a frame in order.
+#[derive(Default)]
+pub(super) struct Sending(pub(super) Vec<Bytes>);
+
+impl Sending {
+    fn bytes(&mut self, bytes: &Bytes) -> Len {
+        self.0.push(bytes.clone());
+        Len::try_from(bytes.len()).expect("a part is smaller than a frame")
     }
 
-    /// Decodes the message. Its raw bytes are slices of the frame.
-    pub(super) fn message(self, parts: &mut Parts<'_>) -> Result<Message, FrameError> {
-        use Message as M;
-        Ok(match self {
-            Self::Ping(round, beat, decided, mark, digest) => {
-                let digest = digest.map(|(slot, hash)| Digest { slot, hash });
-                M::Ping { round, beat: beat_of(beat), decided, mark, digest }
-            }
-            Self::Pong(round, promised, beat, decided, clock_ns, fitness) => {
-                M::Pong { round, promised, beat: beat_of(beat), decided, clock_ns, fitness: fitness_of(fitness) }
-            }
-            Self::PreVote(ballot, decided) => M::PreVote { ballot, decided },
-            Self::PreVoteReply(ballot, granted, promised) => M::PreVoteReply { ballot, granted, promised },
-            Self::Prepare(ballot, from, goes_on) => M::Prepare { ballot, from, goes_on },
-            Self::Promise(ballot, first, next, decided, TimeHeardForm(by, stamp), StartForm(leader, slot), list) => {
-                let (heard, started) = (TimeHeard { ballot: by, stamp }, Start { ballot: leader, slot });
-                M::Promise { ballot, first, next, decided, heard, started, reports: parts.reports(list)? }
-            }
-            Self::Accept(ballot, base, first, commit, list) => {
-                M::Accept { ballot, base, first, entries: parts.entries(list)?, commit }
-            }
-            Self::Accepted(ballot, upto) => M::Accepted { ballot, upto },
-            Self::Nack(ballot, promised, want) => M::Nack { ballot, promised, want },
-            Self::CatchUp(from) => M::CatchUp { from },
-            Self::Decided(first, decided, list) => M::Decided { first, entries: parts.entries(list)?, decided },
-            Self::ReadIndex(nonce) => M::ReadIndex { nonce },
-            Self::ReadAt(nonce, slot, stamp) => M::ReadAt { nonce, slot, stamp },
-            Self::Forward(list) => M::Forward { proposals: parts.proposals(list)? },
-            Self::SnapshotOffer(id, chunks) => M::SnapshotOffer { id, chunks },
-            Self::HandOver(to) => M::HandOver { to },
-            Self::TakeOver(ballot) => M::TakeOver { ballot },
-            Self::Outranked(ballot, promised) => M::Outranked { ballot, promised },
-            Self::SnapshotWish(from) => M::SnapshotWish { from },
-            Self::SnapshotGet(id, index) => M::SnapshotGet { id, index },
-            Self::SnapshotChunk(id, index, len) => M::SnapshotChunk { id, index, bytes: parts.take(len)? },
-            Self::Refuse(reason, list) => M::Refuse {
-                numbers: list.0,
-                reason: match reason {
-                    RefusedForm::NotLeader => Refused::NotLeader,
-                    RefusedForm::Busy => Refused::Busy,
-                    RefusedForm::DiskFull => Refused::DiskFull,
-                },
-            },
-        })
+    fn entries(&mut self, entries: &[Entry]) -> List<Len> {
+        List::of(entries.iter().map(|entry| self.bytes(entry.bytes())))
+    }
+
+    fn reports(&mut self, reports: &[Report]) -> ReportList {
+        let report = |one: &Report| (one.slot, one.ballot, self.bytes(one.entry.bytes()));
+        List::of(reports.iter().map(report))
+    }
+
+    fn proposals(&mut self, proposals: &[Proposal]) -> ProposalList {
+        let proposal = |one: &Proposal| (one.number, one.trace, self.bytes(&one.command));
+        List::of(proposals.iter().map(proposal))
+    }
+
+    fn numbers(&self, numbers: &[u64]) -> List<u64> {
+        List::of(numbers.iter().copied())
     }
 }
 
@@ -231,7 +133,7 @@ impl<'a> Parts<'a> {
         Self { frame, at }
     }
 
-    fn take(&mut self, len: Len) -> Result<Bytes, FrameError> {
+    fn bytes(&mut self, len: Len) -> Result<Bytes, FrameError> {
         let found = self.frame.len();
         let expected = usize::try_from(len).map_or(usize::MAX, |len| self.at.saturating_add(len));
         if expected > found {
@@ -244,14 +146,14 @@ impl<'a> Parts<'a> {
 
     fn entry(&mut self, len: Len) -> Result<Entry, FrameError> {
         let offset = self.at;
-        Entry::parse(self.take(len)?).map_err(|error| FrameError::Entry { offset, error })
+        Entry::parse(self.bytes(len)?).map_err(|error| FrameError::Entry { offset, error })
     }
 
     fn entries(&mut self, list: List<Len>) -> Result<Vec<Entry>, FrameError> {
         list.0.into_iter().map(|len| self.entry(len)).collect()
     }
 
-    fn reports(&mut self, list: List<(Slot, Ballot, Len)>) -> Result<Vec<Report>, FrameError> {
+    fn reports(&mut self, list: ReportList) -> Result<Vec<Report>, FrameError> {
         let report = |(slot, ballot, len)| {
             Ok(Report {
                 slot,
@@ -262,9 +164,9 @@ impl<'a> Parts<'a> {
         list.0.into_iter().map(report).collect()
     }
 
-    fn proposals(&mut self, list: List<(u64, TraceId, Len)>) -> Result<Vec<Proposal>, FrameError> {
+    fn proposals(&mut self, list: ProposalList) -> Result<Vec<Proposal>, FrameError> {
         let proposal = |(number, trace, len)| {
-            let command = self.take(len)?;
+            let command = self.bytes(len)?;
             Ok(Proposal {
                 number,
                 command,
@@ -274,62 +176,13 @@ impl<'a> Parts<'a> {
         list.0.into_iter().map(proposal).collect()
     }
 
+    fn numbers(&self, list: List<u64>) -> Result<Vec<u64>, FrameError> {
+        Ok(list.0)
+    }
+
     /// Checks that nothing follows the last part.
     pub(super) fn finish(self) -> Result<(), FrameError> {
-        let (expected, found) = (self.at, self.frame.len());
-        if expected == found {
-            Ok(())
-        } else {
-            Err(FrameError::Parts { expected, found })
-        }
-    }
-}
-
-fn push(parts: &mut Vec<Bytes>, bytes: &Bytes) -> Len {
-    parts.push(bytes.clone());
-    let len = Len::try_from(bytes.len());
-    assert!(len.is_ok(), "a part is smaller than a frame");
-    len.unwrap_or_default()
-}
-
-fn entry_list(entries: &[Entry], parts: &mut Vec<Bytes>) -> List<Len> {
-    List::of(entries.iter().map(|entry| push(parts, entry.bytes())))
-}
-
-const fn beat_form(beat: &Beat) -> BeatForm {
-    BeatForm(beat.ballot, beat.beat, beat.stamp)
-}
-
-const fn fitness_form(fitness: Fitness) -> FitnessForm {
-    let space = match fitness.space {
-        Space::Enough => SpaceForm::Enough,
-        Space::Low => SpaceForm::Low,
-        Space::Full => SpaceForm::Full,
-    };
-    FitnessForm(fitness.hears_quorum, space, fitness.stops, fitness.disk_us)
-}
-
-const fn fitness_of(form: FitnessForm) -> Fitness {
-    let FitnessForm(hears_quorum, space, stops, disk_us) = form;
-    let space = match space {
-        SpaceForm::Enough => Space::Enough,
-        SpaceForm::Low => Space::Low,
-        SpaceForm::Full => Space::Full,
-    };
-    Fitness {
-        hears_quorum,
-        space,
-        stops,
-        disk_us,
-    }
-}
-
-const fn beat_of(form: BeatForm) -> Beat {
-    let BeatForm(ballot, beat, stamp) = form;
-    Beat {
-        ballot,
-        beat,
-        stamp,
+        ends_at(self.at, self.frame.len())
     }
 }
 
