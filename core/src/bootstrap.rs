@@ -49,11 +49,10 @@ impl TryFrom<Vec<(NodeId, Incarnation)>> for Founders {
 
     fn try_from(pairs: Vec<(NodeId, Incarnation)>) -> Result<Self, NotFounders> {
         let is_ordered = pairs.is_sorted_by(|(one, _), (next, _)| one < next);
-        if is_ordered && pairs.len() <= MEMBERS_MAX {
-            Ok(Self(pairs.into_iter().collect()))
-        } else {
-            Err(NotFounders)
+        if !is_ordered || pairs.len() > MEMBERS_MAX {
+            return Err(NotFounders);
         }
+        Ok(Self(pairs.into_iter().collect()))
     }
 }
 
@@ -299,17 +298,16 @@ impl Bootstrap {
         drawn: Incarnation,
     ) -> Result<Self, OtherList> {
         let list = config.shared().mark().hash;
-        let mut record = kept.unwrap_or(Record {
+        let (incarnation, agreed) = match kept {
+            Some(kept) if kept.agreed.is_some() && kept.list != list => return Err(OtherList),
+            Some(kept) => (kept.incarnation, kept.agreed),
+            None => (drawn, None),
+        };
+        let record = Record {
             list,
-            incarnation: drawn,
-            agreed: None,
-        });
-        if record.agreed.is_none() {
-            record.list = list;
-        }
-        if record.list != list {
-            return Err(OtherList);
-        }
+            incarnation,
+            agreed,
+        };
         let agreed = BTreeMap::new();
         Ok(Self {
             config,
@@ -363,18 +361,14 @@ impl Bootstrap {
                 Err(obstacle) => obstacles.push((peer, obstacle)),
             }
         }
-        match &self.record.agreed {
-            Some(founders) => {
-                let is_founded = |word: &&BootstrapMessage| matches!(word.stage, Stage::Founded(_));
-                // A founded member knew that all had agreed.
-                let is_founded = words.iter().any(is_founded);
-                if is_founded || obstacles.is_empty() {
-                    Step::Found(founders.clone())
-                } else {
-                    Step::Wait(obstacles)
-                }
-            }
-            None => self.agree(&words, obstacles),
+        let Some(founders) = &self.record.agreed else {
+            return self.agree(&words, obstacles);
+        };
+        // A founded member knew that all had agreed.
+        let is_founded = |word: &&BootstrapMessage| matches!(word.stage, Stage::Founded(_));
+        match words.iter().any(is_founded) || obstacles.is_empty() {
+            true => Step::Found(founders.clone()),
+            false => Step::Wait(obstacles),
         }
     }
 

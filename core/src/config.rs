@@ -128,11 +128,7 @@ impl Config {
             return Err(ConfigError::NotAMember { node: me });
         }
         let membership = shared.membership();
-        Ok(Self {
-            me,
-            shared,
-            membership,
-        })
+        Ok(Self::seen_by(me, shared, membership))
     }
 
     /// The configuration as a server sees it that uses `membership`. It may not be a member yet, or

@@ -56,7 +56,7 @@ impl TokenText {
         };
         Some(Self {
             fence: Fence::new(fence.parse().ok()?),
-            token: Token(bytes_of(token)?),
+            token: Token(from_hex(token)?),
             key,
         })
     }
@@ -78,7 +78,7 @@ impl SessionText {
         let (session, secret) = text.split_once('.')?;
         Some(Self {
             session: SessionId::from_hex(session)?,
-            secret: Token(bytes_of(secret)?),
+            secret: Token(from_hex(secret)?),
         })
     }
 }
@@ -91,7 +91,7 @@ impl fmt::Display for SessionText {
 }
 
 /// Parses `N` bytes in hex digits.
-fn bytes_of<const N: usize>(digits: &str) -> Option<[u8; N]> {
+pub fn from_hex<const N: usize>(digits: &str) -> Option<[u8; N]> {
     if digits.len() != 2 * N {
         return None;
     }

@@ -65,14 +65,8 @@ pub fn quoted(word: &str) -> String {
 pub fn flag(text: &str) -> Option<bool> {
     let text = bare(text);
     let is_one = |of: &[&str]| of.iter().any(|word| text.eq_ignore_ascii_case(word));
-    match (
-        is_one(&["true", "yes", "on", "1"]),
-        is_one(&["false", "no", "off", "0"]),
-    ) {
-        (true, _) => Some(true),
-        (_, true) => Some(false),
-        _ => None,
-    }
+    let is_true = is_one(&["true", "yes", "on", "1"]);
+    (is_true || is_one(&["false", "no", "off", "0"])).then_some(is_true)
 }
 
 /// Reads a whole number. `5.0` is accepted too, because some programs write all numbers with a

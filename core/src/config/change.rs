@@ -432,9 +432,7 @@ impl Shared {
     }
 
     fn put_drain(&mut self, node: NodeId, drains: bool) -> Result<(), ChangeConflict> {
-        if self.member(node).is_none() {
-            return Err(ChangeConflict::NoSuchMember);
-        }
+        self.member(node).ok_or(ChangeConflict::NoSuchMember)?;
         if !drains {
             self.draining.remove(&node);
             return Ok(());
@@ -471,11 +469,7 @@ impl Shared {
     }
 
     fn put_member(&mut self, member: &Member) -> Result<(), ChangeConflict> {
-        let mut members = self.members.iter_mut();
-        let found = members.find(|known| known.node == member.node);
-        let Some(known) = found else {
-            return Err(ChangeConflict::NoSuchMember);
-        };
+        let known = self.member_mut(member.node)?;
         *known = Member {
             role: known.role,
             next: known.next,

@@ -17,7 +17,7 @@
 //! The fields have the order of their structs. `config/tests.rs` contains encoded examples.
 
 use super::rights::check_user;
-use super::shared::{check_location, check_members, check_texts, check_zone};
+use super::shared::{check_location, check_members, check_texts, check_zone_name};
 use super::{
     Access, AppliedChange, Change, ConfigError, Invite, Member, Policy, Right, Rights, Shared, Zone,
 };
@@ -126,6 +126,11 @@ pub(super) fn bytes_of(form: &impl Serialize) -> Vec<u8> {
     bytes
 }
 
+/// Decodes the beginning of `bytes`, and returns the rest.
+pub(super) fn take<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<(T, &'a [u8]), FormError> {
+    postcard::take_from_bytes(bytes).map_err(|_| FormError::Form)
+}
+
 /// Builds a map from entries that must be ordered by zone, each once.
 fn by_zone<T>(held_back: Vec<(ZoneId, T)>) -> Result<BTreeMap<ZoneId, T>, FormError> {
     if !held_back.is_sorted_by(|(one, _), (next, _)| one < next) {
@@ -173,16 +178,14 @@ impl Shared {
             return Err(FormError::Version { found });
         }
         type Owned = Whole<OwnedBody, Vec<Member>, VecDeque<AppliedChange>>;
-        let taken = postcard::take_from_bytes::<Owned>(bytes);
-        let ((_, cluster, genesis, body, leaving, history), rest) =
-            taken.map_err(|_| FormError::Form)?;
+        let ((_, cluster, genesis, body, leaving, history), rest) = take::<Owned>(bytes)?;
         type HeldBack = (Vec<(ZoneId, Access)>, Vec<(ZoneId, NonZeroU32)>);
         let ((closed, rates), rest) = match found {
             VERSION_OPEN => (HeldBack::default(), rest),
-            _ => postcard::take_from_bytes::<HeldBack>(rest).map_err(|_| FormError::Form)?,
+            _ => take(rest)?,
         };
         let (rights, rest) = match found {
-            VERSION => postcard::take_from_bytes::<Rights>(rest).map_err(|_| FormError::Form)?,
+            VERSION => take(rest)?,
             _ => (Rights::default(), rest),
         };
         if !rest.is_empty() {
@@ -241,18 +244,15 @@ impl Shared {
         if self.zones.len() != zone_count || zone_count > ZONES_MAX {
             return Err("a zone is listed twice, or there are too many");
         }
-        self.zones.values().try_for_each(check_zone)?;
         let names = self.zones.values().map(|zone| zone.name.as_str());
+        names.clone().try_for_each(check_zone_name)?;
         let names: BTreeSet<&str> = names.collect();
         if names.len() != zone_count {
             return Err("two zones have one name");
         }
         check_location(&self.policy.leader_location)?;
-        if self
-            .draining
-            .iter()
-            .any(|node| self.member(*node).is_none())
-        {
+        let is_member = |node: &NodeId| self.member(*node).is_some();
+        if !self.draining.iter().all(is_member) {
             return Err("a server that is not a member is listed as draining");
         }
         let mut held_back = self.closed.keys().chain(self.rates.keys());
@@ -312,10 +312,7 @@ impl Change {
             | Self::Add(member)
             | Self::Replace { new: member, .. }
             | Self::Join { member, .. } => check_texts(member),
-            Self::Zone { name, quota } => check_zone(&Zone {
-                name: name.clone(),
-                quota: *quota,
-            }),
+            Self::Zone { name, .. } => check_zone_name(name),
             Self::Policy(policy) => check_location(&policy.leader_location),
             Self::Invite { ttl_ms, .. } if *ttl_ms > INVITE_MS_MAX => {
                 Err("an invitation can last for at most a week")

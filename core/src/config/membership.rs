@@ -6,6 +6,7 @@
 //! [`PlannedRole`]. So a new member first learns the log without a vote, and a member that leaves votes
 //! until the others can do without it.
 
+use super::codec::{bytes_of, take};
 use super::{ChangeConflict, FormError, Member, Shared};
 use crate::ids::{Epoch, NodeId, Slot};
 use crate::limits::MEMBERS_MAX;
@@ -100,13 +101,12 @@ impl Membership {
 
     /// Encodes the membership for a stop-sign's command and for the superblock.
     pub fn encode(&self) -> Bytes {
-        super::codec::bytes_of(self).into()
+        bytes_of(self).into()
     }
 
     /// Decodes the result of [`Self::encode`].
     pub fn parse(bytes: &[u8]) -> Result<Self, FormError> {
-        let taken = postcard::take_from_bytes::<Self>(bytes);
-        let (found, rest) = taken.map_err(|_| FormError::Form)?;
+        let (found, rest) = take::<Self>(bytes)?;
         if !rest.is_empty() {
             return Err(FormError::Trailing { extra: rest.len() });
         }
@@ -123,12 +123,9 @@ fn check_seats(seats: &[Seat]) -> Result<(), ChangeConflict> {
     if seats.len() > MEMBERS_MAX {
         return Err(ChangeConflict::Members);
     }
-    let in_order = seats.windows(2).all(|pair| match pair {
-        [a, b] => a.node < b.node,
-        _ => true,
-    });
+    let in_order = seats.is_sorted_by(|one, next| one.node < next.node);
     let votes = seats.iter().all(|seat| seat.role != Role::Observer);
-    let full = seats.iter().filter(|seat| seat.role == Role::Voter).count();
+    let full = full_voters(seats).count();
     let missing_max = seats.len().saturating_sub(1) / 2;
     if in_order && votes && full > missing_max {
         Ok(())
@@ -157,16 +154,22 @@ impl Member {
 impl Shared {
     /// The current voters.
     pub fn membership(&self) -> Membership {
-        let voters = self.members.iter().filter(|member| member.votes());
-        let seat = |member: &Member| Seat {
-            node: member.node,
-            role: member.role,
-        };
         Membership {
             epoch: self.epoch,
             base: self.since,
-            seats: voters.map(seat).collect(),
+            seats: self.seats(|member| member.votes().then_some(member.role)),
         }
+    }
+
+    /// The members to which `role` gives a role, each with that role.
+    fn seats(&self, role: impl Fn(&Member) -> Option<Role>) -> Vec<Seat> {
+        let seat = |it: &Member| {
+            role(it).map(|role| Seat {
+                node: it.node,
+                role,
+            })
+        };
+        self.members.iter().filter_map(seat).collect()
     }
 
     /// Whether no change of a member is planned.
@@ -198,13 +201,7 @@ impl Shared {
             Some(PlannedRole::Become(_) | PlannedRole::MakeRoomFor(_) | PlannedRole::Ask(_))
             | None => Some(member.role),
         };
-        let members = self.members.iter();
-        let seats = members.filter_map(|member| {
-            let role = role(member).filter(|role| *role != Role::Observer)?;
-            let node = member.node;
-            Some(Seat { node, role })
-        });
-        let seats: Vec<Seat> = seats.collect();
+        let seats = self.seats(|member| role(member).filter(|role| *role != Role::Observer));
         let next = Membership::new(self.epoch.next(), at, seats).ok()?;
         self.check_leaders(full_voters(&next.seats)).ok()?;
         (next.seats != self.membership().seats).then_some(next)
@@ -222,12 +219,7 @@ impl Shared {
             Some(PlannedRole::Ask(_)) => Some(Role::Observer),
             Some(PlannedRole::Leave | PlannedRole::MakeRoomFor(_)) => None,
         };
-        let stays = self.members.iter().filter_map(|member| {
-            let role = future(member)?;
-            let node = member.node;
-            Some(Seat { node, role })
-        });
-        let stays: Vec<Seat> = stays.collect();
+        let stays = self.seats(future);
         if usize::from(self.policy.members_min) > stays.len() {
             return Err(ChangeConflict::MembersMin);
         }
@@ -376,7 +368,7 @@ impl Shared {
         }
     }
 
-    fn member_mut(&mut self, node: NodeId) -> Result<&mut Member, ChangeConflict> {
+    pub(super) fn member_mut(&mut self, node: NodeId) -> Result<&mut Member, ChangeConflict> {
         let mut members = self.members.iter_mut();
         let found = members.find(|member| member.node == node);
         found.ok_or(ChangeConflict::NoSuchMember)

@@ -352,12 +352,12 @@ pub(super) fn check_location(location: &str) -> Result<(), &'static str> {
     Ok(())
 }
 
-pub(super) fn check_zone(zone: &Zone) -> Result<(), &'static str> {
+pub(super) fn check_zone_name(name: &str) -> Result<(), &'static str> {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
-    if zone.name.is_empty() || zone.name.len() > ZONE_NAME_BYTES_MAX {
+    if name.is_empty() || name.len() > ZONE_NAME_BYTES_MAX {
         return Err("a zone's name must have 1 to 64 bytes");
     }
-    if !zone.name.chars().all(is_plain) {
+    if !name.chars().all(is_plain) {
         return Err("a zone's name can have only letters, digits, '.', '_' and '-'");
     }
     Ok(())

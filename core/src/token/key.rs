@@ -8,7 +8,7 @@
 //! The signature covers every argument of the request. If it covered only the action, an attacker
 //! could repeat a renewal with a ttl of 0.5 s while the holder relies on the longer one.
 
-use super::{Token, TokenText, bytes_of, write_digits};
+use super::{Token, TokenText, from_hex, write_digits};
 use crate::ids::{RequestId, TicketId};
 use alloc::boxed::Box;
 use alloc::format;
@@ -73,7 +73,7 @@ impl fmt::Display for Act<'_> {
 impl PublicKey {
     /// Parses 64 hex digits.
     pub fn parse(text: &str) -> Option<Self> {
-        bytes_of(text).map(Self)
+        from_hex(text).map(Self)
     }
 
     /// Whether the key can prove anything. It cannot if it is not a valid point, or is one of the
@@ -86,10 +86,8 @@ impl PublicKey {
     pub fn has_signed(&self, act: Act<'_>, token: &TokenText, signature: &Signature) -> bool {
         let signature = ed25519_dalek::Signature::from_bytes(&signature.0);
         let key = VerifyingKey::from_bytes(&self.0);
-        key.is_ok_and(|key| {
-            let message = message(act, token);
-            key.verify_strict(message.as_bytes(), &signature).is_ok()
-        })
+        let message = message(act, token);
+        key.is_ok_and(|key| key.verify_strict(message.as_bytes(), &signature).is_ok())
     }
 }
 
@@ -102,7 +100,7 @@ impl fmt::Display for PublicKey {
 impl Signature {
     /// Parses 128 hex digits.
     pub fn parse(text: &str) -> Option<Self> {
-        bytes_of(text).map(Self)
+        from_hex(text).map(Self)
     }
 }
 

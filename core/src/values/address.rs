@@ -125,21 +125,15 @@ fn check_host(host: &str) -> Result<(), AddressError> {
         return ipv6(host).map(drop).ok_or(AddressError::Ip);
     }
     let is_of_host = |letter: char| letter.is_alphanumeric() || "-._".contains(letter);
-    if host.contains(':')
-        && host
-            .chars()
-            .all(|letter| letter == ':' || is_of_host(letter))
-    {
+    let is_of_ipv6 = |letter| letter == ':' || is_of_host(letter);
+    if host.contains(':') && host.chars().all(is_of_ipv6) {
         return Err(AddressError::Brackets);
     }
     if !host.chars().all(is_of_host) || host.chars().all(|letter| letter == '.') {
         return Err(AddressError::Host);
     }
-    let numbers = host.split('.').filter(|part| {
-        let has_digits = !part.is_empty();
-        has_digits && part.bytes().all(|digit| digit.is_ascii_digit())
-    });
-    let is_of_four = numbers.count() == 4 && host.split('.').count() == 4;
+    let is_number = |part: &str| !part.is_empty() && part.bytes().all(|it| it.is_ascii_digit());
+    let is_of_four = host.split('.').count() == 4 && host.split('.').all(is_number);
     match is_of_four && host.parse::<Ipv4Addr>().is_err() {
         true => Err(AddressError::Ip),
         false => Ok(()),

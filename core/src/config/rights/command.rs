@@ -7,14 +7,11 @@ use alloc::string::String;
 
 /// The command that gives a user a right in a zone. `*` means all zones.
 pub(crate) fn command(user: &str, right: &str, zone: &str) -> String {
-    let (user, right) = (
-        quoted(&user_of_rule(user)),
-        if right == "admin" {
-            right.into()
-        } else {
-            quoted(right)
-        },
-    );
+    let user = quoted(&user_of_rule(user));
+    let right = match right {
+        "admin" => right.into(),
+        _ => quoted(right),
+    };
     let of_zone = match zone {
         "default" => String::new(),
         zone => format!(" --zone {}", quoted(zone)),

@@ -27,12 +27,10 @@ impl UserQuota {
 
     /// The limits of a user with two rights: the higher ones.
     fn or(self, other: Self) -> Self {
+        let most = |one: Option<NonZeroU32>, other: Option<_>| Some(one?.max(other?));
         Self {
-            locks: self
-                .locks
-                .zip(other.locks)
-                .map(|(one, other)| one.max(other)),
-            rate: self.rate.zip(other.rate).map(|(one, other)| one.max(other)),
+            locks: most(self.locks, other.locks),
+            rate: most(self.rate, other.rate),
         }
     }
 
