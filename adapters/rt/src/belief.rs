@@ -64,9 +64,9 @@ impl Longer {
 /// agree.
 #[cfg(not(madsim))]
 fn read<T>(what: impl FnOnce(&Longer) -> T) -> T {
-    use std::sync::{Mutex, PoisonError};
+    use std::sync::Mutex;
     static LONGER: Mutex<Option<Longer>> = Mutex::new(None);
-    let mut longer = LONGER.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut longer = crate::lock(&LONGER);
     let (boot, wall) = (clock::now(), clock::since_1970());
     let longer = longer.get_or_insert_with(|| Longer::begin(boot, wall));
     longer.read(boot, wall);

@@ -4,11 +4,12 @@
 //! thread. So a writer uses the socket itself, and leaves to the task only what the kernel does not
 //! accept.
 
+use crate::lock;
 use crate::net::{Exchange, Stream};
 use bytes::BytesMut;
 use std::future::poll_fn;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker, ready};
 
 /// The state that both ends share.
@@ -24,14 +25,10 @@ struct Shared {
 
 /// The writing end. Each writer has a clone.
 #[derive(Clone)]
-pub struct WriteEnd {
-    shared: Arc<Mutex<Shared>>,
-}
+pub struct WriteEnd(Arc<Mutex<Shared>>);
 
 /// The reading end. If it is dropped, the connection ends for the writers too.
-pub struct ReadEnd {
-    shared: Arc<Mutex<Shared>>,
-}
+pub struct ReadEnd(Arc<Mutex<Shared>>);
 
 /// Limits for bytes that the kernel has not accepted yet.
 #[derive(Clone, Copy, Debug)]
@@ -53,23 +50,14 @@ pub fn split(stream: Stream, limits: Limits) -> (WriteEnd, ReadEnd) {
         task: Waker::noop().clone(),
         broken: None,
     }));
-    let speaker = WriteEnd {
-        shared: Arc::clone(&shared),
-    };
-    (speaker, ReadEnd { shared })
-}
-
-fn lock(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
-    // Both ends leave the buffers consistent at every step, so a panic while they were locked does
-    // no harm.
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
+    (WriteEnd(Arc::clone(&shared)), ReadEnd(shared))
 }
 
 impl WriteEnd {
     /// Lets `write` add bytes to the output. Returns false, without a call to `write`, if the
     /// connection is broken or its output is full.
     pub fn say(&self, write: impl FnOnce(&mut BytesMut)) -> bool {
-        let mut shared = lock(&self.shared);
+        let mut shared = lock(&self.0);
         if shared.broken.is_some() || shared.output.len() > shared.limits.output_bytes_max {
             return false;
         }
@@ -79,7 +67,7 @@ impl WriteEnd {
 
     /// Gives the output to the kernel, in a single write if the kernel accepts all of it.
     pub fn flush(&self) {
-        let mut shared = lock(&self.shared);
+        let mut shared = lock(&self.0);
         if shared.output.is_empty() || shared.broken.is_some() {
             return;
         }
@@ -94,7 +82,7 @@ impl WriteEnd {
 
     /// Closes the connection as soon as the reading task runs.
     pub fn hang_up(&self) {
-        let mut shared = lock(&self.shared);
+        let mut shared = lock(&self.0);
         shared
             .broken
             .get_or_insert(io::ErrorKind::ConnectionAborted);
@@ -110,13 +98,13 @@ impl ReadEnd {
     ///
     /// The connection is broken, or a writer has closed it.
     pub async fn read(&mut self, input: &mut BytesMut) -> io::Result<usize> {
-        poll_fn(|context| lock(&self.shared).poll_read(context, input)).await
+        poll_fn(|context| lock(&self.0).poll_read(context, input)).await
     }
 }
 
 impl Drop for ReadEnd {
     fn drop(&mut self) {
-        let mut shared = lock(&self.shared);
+        let mut shared = lock(&self.0);
         shared.broken.get_or_insert(io::ErrorKind::NotConnected);
         shared.output = BytesMut::new();
     }
@@ -147,17 +135,12 @@ impl Shared {
         if self.output.len() > deaf_above {
             ready!(self.poll_write(context))?;
         }
-        let mut output = std::mem::take(&mut self.output);
-        let polled = loop {
-            match self.stream.poll_exchange(context, input, &mut output) {
-                Poll::Ready(Ok(Exchange::Written)) => {}
-                Poll::Ready(Ok(Exchange::Read(count))) => break Poll::Ready(Ok(count)),
-                Poll::Ready(Ok(Exchange::Ended)) => break Poll::Ready(Ok(0)),
-                Poll::Ready(Err(error)) => break Poll::Ready(Err(error)),
-                Poll::Pending => break Poll::Pending,
+        loop {
+            match ready!(self.stream.poll_exchange(context, input, &mut self.output))? {
+                Exchange::Written => {}
+                Exchange::Read(count) => return Poll::Ready(Ok(count)),
+                Exchange::Ended => return Poll::Ready(Ok(0)),
             }
-        };
-        self.output = output;
-        polled
+        }
     }
 }

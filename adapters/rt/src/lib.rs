@@ -27,6 +27,14 @@ pub use tokio::select;
 pub use tokio::sync;
 pub use tokio::task::{JoinHandle, yield_now};
 
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// Locks a mutex whose value is consistent at every step, so that a panic while it was locked does
+/// no harm.
+pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 /// Runs `task` concurrently with the others, on the thread of the runtime.
 pub fn spawn<F>(task: F) -> JoinHandle<F::Output>
 where

@@ -7,7 +7,7 @@ use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::{Pin, pin};
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tenure_core::values::Address;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
@@ -61,13 +61,11 @@ impl Incoming {
     /// The client does not use TLS, is too slow, or may not use this port.
     pub async fn greet(self) -> io::Result<Stream> {
         let Some(tls) = self.tls else {
-            return Ok(Stream::new(
-                Wire::Plain(self.inner),
-                PeerIdentity::always(User::Local),
-            ));
+            return Ok(Stream::plain(self.inner));
         };
-        let (session, caller) = Box::pin(Session::accept(self.inner, &tls)).await?;
-        Ok(Stream::new(Wire::Tls(Box::new(session)), caller))
+        Ok(Stream::tls(
+            Box::pin(Session::accept(self.inner, &tls)).await?,
+        ))
     }
 }
 
@@ -129,11 +127,8 @@ impl Listener {
 ///
 /// The name has no port, or the host is unknown.
 pub async fn resolve(name: &str) -> io::Result<SocketAddr> {
-    let found = resolve_all(name).await?;
-    found
-        .first()
-        .copied()
-        .ok_or_else(|| io::ErrorKind::NotFound.into())
+    let first = resolve_all(name).await?.first().copied();
+    first.ok_or_else(|| io::ErrorKind::NotFound.into())
 }
 
 /// All addresses of `name`. An earlier version may have stored the name in the shared configuration
@@ -228,18 +223,15 @@ impl Dialer {
     pub async fn connect(&self, address: SocketAddr) -> io::Result<Stream> {
         let on_loopback = is_local(address).then_some(self.on_loopback);
         let is_plain = on_loopback == Some(OnLoopback::Plain);
-        let Some(tls) = self.tls.as_ref().filter(|_| !is_plain) else {
-            return connect_plain(address).await;
-        };
-        let inner = connect_socket(address).await?;
-        // This is boxed, so that connections without TLS need no space for a handshake.
-        match Box::pin(Session::connect(inner, tls)).await {
-            Ok((session, server)) => Ok(Stream::new(Wire::Tls(Box::new(session)), server)),
-            Err(error) if on_loopback == Some(OnLoopback::Either) && speaks_no_tls(&error) => {
-                connect_plain(address).await
+        if let Some(tls) = self.tls.as_ref().filter(|_| !is_plain) {
+            let socket = connect_socket(address).await?;
+            // This is boxed, so that connections without TLS need no space for a handshake.
+            match Box::pin(Session::connect(socket, tls)).await {
+                Err(error) if on_loopback == Some(OnLoopback::Either) && speaks_no_tls(&error) => {}
+                greeted => return greeted.map(Stream::tls),
             }
-            Err(error) => Err(error),
         }
+        connect_socket(address).await.map(Stream::plain)
     }
 
     /// Connects to the first address of `name` (`host:port`) that answers. Each address gets an
@@ -285,14 +277,6 @@ async fn connect_socket(address: SocketAddr) -> io::Result<TcpStream> {
     Ok(socket)
 }
 
-async fn connect_plain(address: SocketAddr) -> io::Result<Stream> {
-    let socket = connect_socket(address).await?;
-    Ok(Stream::new(
-        Wire::Plain(socket),
-        PeerIdentity::always(User::Local),
-    ))
-}
-
 /// Sets the options of a new connection.
 fn prepare(stream: &TcpStream) {
     // Without this a small message waits until the previous one is acknowledged. A socket that
@@ -307,6 +291,11 @@ enum Wire {
     Plain(TcpStream),
     Tls(Box<Session>),
 }
+
+/// The operations that both kinds of transport have.
+trait Transport: AsyncRead + AsyncWrite + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Unpin> Transport for T {}
 
 /// A connection.
 pub struct Stream {
@@ -325,6 +314,21 @@ impl Stream {
             caller,
             dirty: false,
         }
+    }
+
+    fn plain(socket: TcpStream) -> Self {
+        Self::new(Wire::Plain(socket), PeerIdentity::always(User::Local))
+    }
+
+    fn tls((session, caller): (Session, PeerIdentity)) -> Self {
+        Self::new(Wire::Tls(Box::new(session)), caller)
+    }
+
+    fn transport(&mut self) -> Pin<&mut dyn Transport> {
+        Pin::new(match &mut self.inner {
+            Wire::Plain(socket) => socket as &mut dyn Transport,
+            Wire::Tls(session) => session,
+        })
     }
 
     /// Connects to `address` without TLS.
@@ -380,17 +384,12 @@ impl Stream {
         let had = !output.is_empty();
         let written = self.poll_write_all(context, output)?;
         input.reserve(READ_BYTES);
-        if let Poll::Ready(read) = pin!(self.inner.read_buf(input)).poll(context)? {
-            let exchange = match read {
-                0 => Exchange::Ended,
-                _ => Exchange::Read(read),
-            };
-            return Poll::Ready(Ok(exchange));
-        }
-        match written {
-            Poll::Ready(()) if had => Poll::Ready(Ok(Exchange::Written)),
-            Poll::Ready(()) | Poll::Pending => Poll::Pending,
-        }
+        Poll::Ready(Ok(match pin!(self.read_buf(input)).poll(context)? {
+            Poll::Ready(0) => Exchange::Ended,
+            Poll::Ready(read) => Exchange::Read(read),
+            Poll::Pending if had && written.is_ready() => Exchange::Written,
+            Poll::Pending => return Poll::Pending,
+        }))
     }
 
     /// Writes as much of `output` as the kernel accepts, and removes it from the buffer. Ready when
@@ -401,11 +400,9 @@ impl Stream {
         output: &mut BytesMut,
     ) -> Poll<io::Result<()>> {
         while !output.is_empty() {
-            match Pin::new(&mut *self).poll_write(context, output) {
-                Poll::Ready(Ok(0)) => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
-                Poll::Ready(Ok(count)) => output.advance(count),
-                Poll::Ready(Err(error)) => return Poll::Ready(Err(error)),
-                Poll::Pending => return Poll::Pending,
+            match ready!(Pin::new(&mut *self).poll_write(context, output))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                count => output.advance(count),
             }
         }
         Pin::new(self).poll_flush(context)
@@ -427,7 +424,7 @@ impl Stream {
     /// The connection is broken.
     pub async fn read(&mut self, input: &mut BytesMut) -> io::Result<usize> {
         input.reserve(READ_BYTES);
-        self.inner.read_buf(input).await
+        self.read_buf(input).await
     }
 }
 
@@ -443,53 +440,13 @@ fn notice_lost_machine(stream: &TcpStream) -> io::Result<()> {
     Ok(sockopt::set_socket_keepalive(stream, true)?)
 }
 
-impl AsyncRead for Wire {
-    fn poll_read(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain(socket) => Pin::new(socket).poll_read(context, buffer),
-            Self::Tls(session) => Pin::new(session).poll_read(context, buffer),
-        }
-    }
-}
-
-impl AsyncWrite for Wire {
-    fn poll_write(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        match self.get_mut() {
-            Self::Plain(socket) => Pin::new(socket).poll_write(context, bytes),
-            Self::Tls(session) => Pin::new(session).poll_write(context, bytes),
-        }
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain(socket) => Pin::new(socket).poll_flush(context),
-            Self::Tls(session) => Pin::new(session).poll_flush(context),
-        }
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain(socket) => Pin::new(socket).poll_shutdown(context),
-            Self::Tls(session) => Pin::new(session).poll_shutdown(context),
-        }
-    }
-}
-
 impl AsyncRead for Stream {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.inner).poll_read(context, buffer)
+        self.transport().poll_read(context, buffer)
     }
 }
 
@@ -499,7 +456,7 @@ impl AsyncWrite for Stream {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        let written = Pin::new(&mut self.inner).poll_write(context, bytes);
+        let written = self.transport().poll_write(context, bytes);
         self.dirty |= matches!(written, Poll::Ready(Ok(_)));
         written
     }
@@ -508,15 +465,13 @@ impl AsyncWrite for Stream {
         if !self.dirty {
             return Poll::Ready(Ok(()));
         }
-        let flushed = Pin::new(&mut self.inner).poll_flush(context);
+        let flushed = self.transport().poll_flush(context);
         self.dirty = !matches!(flushed, Poll::Ready(Ok(())));
         flushed
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.as_mut().poll_flush(context) {
-            Poll::Ready(Ok(())) => Pin::new(&mut self.inner).poll_shutdown(context),
-            other => other,
-        }
+        ready!(self.as_mut().poll_flush(context))?;
+        self.transport().poll_shutdown(context)
     }
 }

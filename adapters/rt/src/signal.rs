@@ -4,10 +4,7 @@ use std::io;
 
 /// Receives Ctrl-C and `SIGTERM` from its creation on. Before that, these signals end the process.
 #[cfg(not(madsim))]
-pub struct StopSignals {
-    interrupt: tokio::signal::unix::Signal,
-    terminate: tokio::signal::unix::Signal,
-}
+pub struct StopSignals(Signals);
 
 #[cfg(not(madsim))]
 impl StopSignals {
@@ -17,28 +14,20 @@ impl StopSignals {
     ///
     /// The system does not allow it.
     pub fn listen() -> io::Result<Self> {
-        use tokio::signal::unix::{SignalKind, signal};
-        Ok(Self {
-            interrupt: signal(SignalKind::interrupt())?,
-            terminate: signal(SignalKind::terminate())?,
-        })
+        use rustix::process::Signal;
+        Signals::listen([Signal::TERM, Signal::INT].map(Signal::as_raw)).map(Self)
     }
 
     /// Waits for one of the signals.
     pub async fn asked(&mut self) {
-        tokio::select! { biased;
-            _ = self.terminate.recv() => {}
-            _ = self.interrupt.recv() => {}
-        }
+        self.0.heard().await;
     }
 }
 
 /// Receives any signals from its creation on. From then on the process does not perform their
 /// default actions, not even after this is dropped.
 #[cfg(not(madsim))]
-pub struct Signals {
-    all: Vec<(i32, tokio::signal::unix::Signal)>,
-}
+pub struct Signals(Vec<(i32, tokio::signal::unix::Signal)>);
 
 #[cfg(not(madsim))]
 impl Signals {
@@ -51,19 +40,14 @@ impl Signals {
         use tokio::signal::unix::{SignalKind, signal};
         let listen = |number| Ok((number, signal(SignalKind::from_raw(number))?));
         let all = numbers.into_iter().map(listen);
-        Ok(Self {
-            all: all.collect::<io::Result<_>>()?,
-        })
+        all.collect::<io::Result<_>>().map(Self)
     }
 
     /// Waits for one of the signals, and returns its number.
     pub async fn heard(&mut self) -> i32 {
-        let all = &mut self.all;
         std::future::poll_fn(|context| {
-            let mut polled = all.iter_mut().map(|(number, signal)| {
-                let heard = signal.poll_recv(context);
-                heard.map(|_| *number)
-            });
+            let all = self.0.iter_mut();
+            let mut polled = all.map(|(number, signal)| signal.poll_recv(context).map(|_| *number));
             let heard = polled.find(std::task::Poll::is_ready);
             heard.unwrap_or(std::task::Poll::Pending)
         })

@@ -22,8 +22,8 @@ pub(crate) use session::Session;
 use authority::Renewed;
 use caller::Judge;
 use rustls::client::{ResolvesClientCert, Resumption, WantsClientCert};
-use rustls::crypto::CryptoProvider;
 use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
+use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::server::{ClientHello, NoServerSessionStorage, ResolvesServerCert};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, ConfigBuilder, ServerConfig, SignatureScheme, version};
@@ -47,6 +47,11 @@ fn provider() -> &'static Arc<CryptoProvider> {
         })
     });
     &PROVIDER
+}
+
+/// The algorithms that verify signatures.
+fn algorithms() -> &'static WebPkiSupportedAlgorithms {
+    &provider().signature_verification_algorithms
 }
 
 /// The certificate of this process, which is renewed before it expires.
@@ -121,13 +126,6 @@ pub struct Acceptor {
     port: Port,
 }
 
-impl Debug for Acceptor {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let mut shown = f.debug_struct("Acceptor");
-        shown.field("port", &self.port).finish_non_exhaustive()
-    }
-}
-
 impl Acceptor {
     /// For a port of this server. `given` contains the certificates that an operator provided
     /// besides the server's own.
@@ -162,6 +160,13 @@ impl Acceptor {
             port,
         }
     }
+
+    /// Restricts a connection to a single answer over HTTP/1.1.
+    pub(crate) fn for_one_answer(&self) -> Self {
+        let mut restricted = self.clone();
+        Arc::make_mut(&mut restricted.config).alpn_protocols = vec![b"http/1.1".to_vec()];
+        restricted
+    }
 }
 
 /// Makes the client's part of handshakes.
@@ -176,18 +181,6 @@ pub struct Connector {
 impl Debug for Connector {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         f.debug_struct("Connector").finish_non_exhaustive()
-    }
-}
-
-impl Acceptor {
-    /// Restricts a connection to a single answer over HTTP/1.1.
-    pub(crate) fn for_one_answer(&self) -> Self {
-        let mut config = ServerConfig::clone(&self.config);
-        config.alpn_protocols = vec![b"http/1.1".to_vec()];
-        Self {
-            config: Arc::new(config),
-            ..self.clone()
-        }
     }
 }
 
@@ -225,11 +218,9 @@ impl Connector {
         certificate: &[u8],
         key: &[u8],
     ) -> Result<Self, GivenError> {
-        let pair = Arc::new(given::pair(certificate, key)?);
+        let pair = Arc::new(SingleCertAndKey::from(given::pair(certificate, key)?));
         let config = Self::to(Believed::Named(authority));
-        Ok(Self::of(config.with_client_cert_resolver(Arc::new(
-            SingleCertAndKey::from(pair),
-        ))))
+        Ok(Self::of(config.with_client_cert_resolver(pair)))
     }
 
     /// Connects in the same way, but to servers of the cluster with this authority.
@@ -239,10 +230,7 @@ impl Connector {
         let servers = Arc::new(Servers(Believed::Named(authority)));
         // This is rustls's name for a custom verifier.
         config.dangerous().set_certificate_verifier(servers);
-        Self {
-            config: Arc::new(config),
-            judge: None,
-        }
+        Self::of(config)
     }
 
     fn to(believed: Believed) -> ConfigBuilder<ClientConfig, WantsClientCert> {
@@ -269,20 +257,18 @@ const FOREIGN: &str = "it does not belong to this cluster: it has another token 
 
 /// Whether a handshake failed because the other side has another token key.
 pub fn is_foreign(error: &io::Error) -> bool {
-    error
-        .get_ref()
-        .is_some_and(|inner| inner.to_string() == FOREIGN)
+    says(error, FOREIGN)
 }
 
 /// Whether a handshake failed because the other side does not use TLS. It sent something else, or
 /// closed the connection at once.
 pub(crate) fn speaks_no_tls(error: &io::Error) -> bool {
-    matches!(
-        error.kind(),
-        io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset
-    ) || error
-        .get_ref()
-        .is_some_and(|inner| inner.to_string() == NO_TLS)
+    use io::ErrorKind::{ConnectionReset, UnexpectedEof};
+    matches!(error.kind(), UnexpectedEof | ConnectionReset) || says(error, NO_TLS)
+}
+
+fn says(error: &io::Error, text: &str) -> bool {
+    error.get_ref().is_some_and(|why| why.to_string() == text)
 }
 
 /// The error of a failed handshake, with a text that helps an operator.

@@ -6,8 +6,8 @@
 //! its public key.
 
 use super::trust::Role;
-use crate::clock;
 use crate::sync::watch;
+use crate::{clock, lock};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     Issuer, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PublicKeyData as _, SanType,
@@ -19,9 +19,10 @@ use sha2::{Digest as _, Sha256};
 use std::fmt::{self, Debug, Display, Formatter};
 use std::net::IpAddr;
 use std::str::FromStr;
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenure_core::node::{Second, Secrets};
+use tenure_core::token::from_hex;
 use time::OffsetDateTime;
 
 /// The validity of a certificate. Browsers refuse certificates that are valid for more than a few
@@ -56,12 +57,8 @@ pub struct AuthorityId([u8; 16]);
 impl AuthorityId {
     /// The ID for this public key, as a certificate contains it.
     pub(super) fn of(public_key: &[u8]) -> Self {
-        let hash = Sha256::digest(public_key);
-        let mut id = [0; 16];
-        for (to, from) in id.iter_mut().zip(hash) {
-            *to = from;
-        }
-        Self(id)
+        let hash: [u8; 32] = Sha256::digest(public_key).into();
+        Self(std::array::from_fn(|index| hash[index]))
     }
 }
 
@@ -76,9 +73,7 @@ impl FromStr for AuthorityId {
 
     /// Parses 32 hex digits.
     fn from_str(digits: &str) -> Result<Self, ()> {
-        let is_whole = digits.len() == 32 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
-        let number = u128::from_str_radix(digits, 16).map_err(drop)?;
-        is_whole.then_some(Self(number.to_be_bytes())).ok_or(())
+        from_hex(digits).map(Self).ok_or(())
     }
 }
 
@@ -129,10 +124,8 @@ impl Root {
         // The name contains the hash. So a client that knows another cluster reports "unknown
         // authority" instead of "wrong signature".
         params.distinguished_name = name(&format!("Tenure {id}"));
-        (params.not_before, params.not_after) = (
-            rcgen::date_time_ymd(1970, 1, 1),
-            rcgen::date_time_ymd(2099, 12, 31),
-        );
+        params.not_before = rcgen::date_time_ymd(1970, 1, 1);
+        params.not_after = rcgen::date_time_ymd(2099, 12, 31);
         params.use_authority_key_identifier_extension = true;
         let certificate = params.self_signed(&key).map_err(IssueError::new)?;
         Ok(Self {
@@ -185,21 +178,12 @@ impl Authority {
         hosts: &[String],
         now: Duration,
     ) -> Result<CertifiedKey, IssueError> {
-        let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(IssueError::new)?;
-        let mut params = CertificateParams::default();
-        params.distinguished_name = name(role.host());
-        params.subject_alt_names = alternatives(role.host(), hosts)?;
-        params.is_ca = IsCa::ExplicitNoCa;
-        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-        params.extended_key_usages = match role {
-            Role::Server => vec![
-                ExtendedKeyUsagePurpose::ServerAuth,
-                ExtendedKeyUsagePurpose::ClientAuth,
-            ],
-            Role::Root => vec![ExtendedKeyUsagePurpose::ClientAuth],
-        };
+        let (key, mut params) = leaf(role.host(), alternatives(role.host(), hosts)?, now, LIFE)?;
+        if role == Role::Server {
+            let usages = &mut params.extended_key_usages;
+            usages.insert(0, ExtendedKeyUsagePurpose::ServerAuth);
+        }
         params.use_authority_key_identifier_extension = true;
-        (params.not_before, params.not_after) = validity(now, LIFE)?;
         let signed = params.signed_by(&key, &self.issuer);
         let signed = signed.map_err(IssueError::new)?;
         let private = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(key.serialize_der()));
@@ -209,22 +193,30 @@ impl Authority {
     }
 }
 
-/// The first and the last moment of a certificate that is made `now` after 1970.
-pub(super) fn validity(
+/// A new key, and the fields of a client certificate for it that is made `now` after 1970.
+pub(super) fn leaf(
+    common_name: &str,
+    alternatives: Vec<SanType>,
     now: Duration,
     life: Duration,
-) -> Result<(OffsetDateTime, OffsetDateTime), IssueError> {
+) -> Result<(KeyPair, CertificateParams), IssueError> {
     let date = |since_1970: Duration| {
         let seconds = i64::try_from(since_1970.as_secs()).unwrap_or(i64::MAX);
         OffsetDateTime::from_unix_timestamp(seconds).map_err(IssueError::new)
     };
-    Ok((
-        date(now.saturating_sub(EARLIER))?,
-        date(now.saturating_add(life))?,
-    ))
+    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(IssueError::new)?;
+    let mut params = CertificateParams::default();
+    params.distinguished_name = name(common_name);
+    params.subject_alt_names = alternatives;
+    params.is_ca = IsCa::ExplicitNoCa;
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    params.not_before = date(now.saturating_sub(EARLIER))?;
+    params.not_after = date(now.saturating_add(life))?;
+    Ok((key, params))
 }
 
-pub(super) fn name(common: &str) -> DistinguishedName {
+fn name(common: &str) -> DistinguishedName {
     let mut name = DistinguishedName::new();
     name.push(DnType::OrganizationName, "Tenure");
     name.push(DnType::CommonName, common);
@@ -262,14 +254,10 @@ pub(super) fn alternatives(first: &str, hosts: &[String]) -> Result<Vec<SanType>
 /// The authorities of the cluster that this process belongs to. They change when the token key is
 /// rotated. All clones share the change.
 #[derive(Clone, Debug)]
-pub struct Authorities(Arc<RwLock<Known>>);
+pub struct Authorities(watch::Sender<Current>);
 
-#[derive(Debug)]
-struct Known {
-    now: Arc<Authority>,
-    /// How often `now` was replaced.
-    version: watch::Sender<u64>,
-}
+/// The authority in use, and how often it was replaced.
+type Current = (Arc<Authority>, u64);
 
 impl Authorities {
     /// The authorities of the cluster with these secrets.
@@ -278,11 +266,8 @@ impl Authorities {
     ///
     /// The library cannot create the key or the certificate.
     pub fn of(secrets: &Secrets) -> Result<Self, IssueError> {
-        let first = Known {
-            now: Arc::new(Authority::of(secrets)?),
-            version: watch::Sender::new(0),
-        };
-        Ok(Self(Arc::new(RwLock::new(first))))
+        let first = Arc::new(Authority::of(secrets)?);
+        Ok(Self(watch::Sender::new((first, 0))))
     }
 
     /// Uses the authorities of these secrets for new connections. Open connections stay open.
@@ -292,9 +277,7 @@ impl Authorities {
     /// The library cannot create the key or the certificate. Then the previous ones stay in use.
     pub fn replace(&self, secrets: &Secrets) -> Result<(), IssueError> {
         let next = Arc::new(Authority::of(secrets)?);
-        let mut known = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        known.now = next;
-        known.version.send_modify(|version| *version += 1);
+        self.0.send_modify(|now| *now = (next, now.1 + 1));
         Ok(())
     }
 
@@ -331,15 +314,12 @@ impl Authorities {
     }
 
     /// Reports each later version.
-    pub(super) fn versions(&self) -> watch::Receiver<u64> {
-        let known = self.0.read().unwrap_or_else(PoisonError::into_inner);
-        known.version.subscribe()
+    pub(super) fn versions(&self) -> watch::Receiver<impl Send + Sync + use<>> {
+        self.0.subscribe()
     }
 
-    fn now(&self) -> (Arc<Authority>, u64) {
-        let known = self.0.read().unwrap_or_else(PoisonError::into_inner);
-        let version = *known.version.borrow();
-        (Arc::clone(&known.now), version)
+    fn now(&self) -> Current {
+        self.0.borrow().clone()
     }
 }
 
@@ -387,7 +367,7 @@ impl Renewed {
 
     /// The certificate for this time since 1970.
     pub(super) fn at(&self, made: Duration) -> Arc<CertifiedKey> {
-        let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut newest = lock(&self.newest);
         let (authority, by) = self.authorities.now();
         // The difference also matters if the clock was set back.
         if made.abs_diff(newest.made) > EARLIER || by != newest.by {

@@ -4,10 +4,10 @@ use super::authority::Authorities;
 use super::enrolled::hash_of;
 use super::given::Given;
 use super::trust::{Believed, Role, role_of};
-use crate::select;
+use crate::{lock, select};
 use rustls::pki_types::CertificateDer;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenure_core::config::{KeyHash, Principal, check_user};
 
@@ -126,7 +126,7 @@ impl PeerIdentity {
                 judge,
                 last,
             } => {
-                let mut last = last.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut last = lock(last);
                 let versions = judge.versions();
                 if last.0 != versions {
                     *last = (versions, judge.user(chain, *at));
@@ -166,7 +166,7 @@ fn keep(name: &str) -> Result<&'static str, String> {
             "the certificate names {name:?}, which is not a valid user name"
         ));
     }
-    let mut kept = KEPT.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut kept = lock(&KEPT);
     if let Some(known) = kept.get(user.as_str()) {
         return Ok(known);
     }

@@ -4,12 +4,8 @@
 //! the client has its private key, and the stored hash gives the user and the expiry. So everything
 //! that replaces, announces or removes an API key also applies to it.
 
-use super::authority::{IssueError, alternatives, name, validity};
+use super::authority::{IssueError, alternatives, leaf};
 use crate::clock;
-use rcgen::{
-    CertificateParams, ExtendedKeyUsagePurpose, IsCa, KeyPair, KeyUsagePurpose,
-    PKCS_ECDSA_P256_SHA256,
-};
 use rustls::pki_types::CertificateDer;
 use sha2::{Digest as _, Sha512_256};
 use std::time::Duration;
@@ -34,14 +30,8 @@ impl Enrolled {
     ///
     /// The library cannot create the key or the certificate.
     pub fn new(user: &str, authority: &str, life: Duration) -> Result<Self, IssueError> {
-        let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(IssueError::new)?;
-        let mut params = CertificateParams::default();
-        params.distinguished_name = name(user);
-        params.subject_alt_names = alternatives(&format!("{authority}{SUFFIX}"), &[])?;
-        params.is_ca = IsCa::ExplicitNoCa;
-        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-        (params.not_before, params.not_after) = validity(clock::since_1970(), life)?;
+        let names = alternatives(&format!("{authority}{SUFFIX}"), &[])?;
+        let (key, params) = leaf(user, names, clock::since_1970(), life)?;
         let certificate = params.self_signed(&key).map_err(IssueError::new)?;
         let hash = hash_of(certificate.der());
         Ok(Self {

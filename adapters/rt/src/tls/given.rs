@@ -1,14 +1,14 @@
 //! Certificates that an operator provides: one for the server that browsers and other programs
 //! trust, and authorities for client certificates. They can change while connections are open.
 
-use super::provider;
+use super::algorithms;
 use crate::clock;
 use crate::sync::watch;
 use rustls::crypto::aws_lc_rs::sign::any_supported_type;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer, UnixTime};
 use rustls::sign::CertifiedKey;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 use webpki::{
     CertRevocationList, EndEntityCert, KeyUsage, OwnedCertRevocationList, RevocationOptionsBuilder,
@@ -40,7 +40,7 @@ pub enum GivenError {
 
 /// All certificates and further host names that the operator provides. Each port has a clone.
 #[derive(Clone, Debug, Default)]
-pub struct Given(Arc<RwLock<Known>>);
+pub struct Given(watch::Sender<Known>);
 
 #[derive(Debug, Default)]
 struct Known {
@@ -49,7 +49,7 @@ struct Known {
     authorities: Vec<CertificateDer<'static>>,
     revoked: Vec<CertRevocationList<'static>>,
     /// The version of the trusted authorities. It grows with each change.
-    version: watch::Sender<u64>,
+    version: u64,
 }
 
 impl Given {
@@ -57,13 +57,13 @@ impl Given {
     /// of its own addresses.
     pub fn with_names(names: Vec<String>) -> Self {
         let given = Self::default();
-        given.change(|known| known.names = names);
+        given.0.send_modify(|known| known.names = names);
         given
     }
 
     /// The further names of the server, such as that of a load balancer.
     pub fn names(&self) -> Vec<String> {
-        self.read(|known| known.names.clone())
+        self.0.borrow().names.clone()
     }
 
     /// Uses this certificate for new connections, unless the client asks for the cluster's own.
@@ -73,8 +73,8 @@ impl Given {
     ///
     /// The files are invalid, or do not match. The previous pair stays in use.
     pub fn serve(&self, certificate: &[u8], key: &[u8]) -> Result<(), GivenError> {
-        let pair = pair(certificate, key)?;
-        self.change(|known| known.pair = Some(Arc::new(pair)));
+        let pair = Arc::new(pair(certificate, key)?);
+        self.0.send_modify(|known| known.pair = Some(pair));
         Ok(())
     }
 
@@ -90,19 +90,15 @@ impl Given {
             [] => Vec::new(),
             some => certificates(some)?,
         };
-        let lists = CertificateRevocationListDer::pem_slice_iter(revoked).map(|list| {
-            let list = list.map_err(|_| GivenError::NoList)?;
-            let list = OwnedCertRevocationList::from_der(&list);
-            list.map(CertRevocationList::from)
-                .map_err(|_| GivenError::NoList)
-        });
-        let lists: Vec<_> = lists.collect::<Result<_, _>>()?;
+        let lists = CertificateRevocationListDer::pem_slice_iter(revoked)
+            .map(|list| Some(OwnedCertRevocationList::from_der(&list.ok()?).ok()?.into()));
+        let lists: Vec<_> = lists.collect::<Option<_>>().ok_or(GivenError::NoList)?;
         if lists.is_empty() && !revoked.is_empty() {
             return Err(GivenError::NoList);
         }
-        self.change(|known| {
+        self.0.send_modify(|known| {
             (known.authorities, known.revoked) = (authorities, lists);
-            known.version.send_modify(|version| *version += 1);
+            known.version += 1;
         });
         Ok(())
     }
@@ -139,23 +135,23 @@ impl Given {
         let pair = self.pair()?;
         let leaf = EndEntityCert::try_from(pair.cert.first()?).ok()?;
         let time = UnixTime::since_unix_epoch(time);
-        let algorithms = provider().signature_verification_algorithms.all;
+        let algorithms = algorithms().all;
         let usage = KeyUsage::server_auth();
         let checked = leaf.verify_for_usage(algorithms, &[], &[], time, usage, None, None);
         checked.err()
     }
 
     pub(super) fn pair(&self) -> Option<Arc<CertifiedKey>> {
-        self.read(|known| known.pair.clone())
+        self.0.borrow().pair.clone()
     }
 
     pub(super) fn version(&self) -> u64 {
-        self.read(|known| *known.version.borrow())
+        self.0.borrow().version
     }
 
     /// Notifies of each later version.
-    pub(super) fn versions(&self) -> watch::Receiver<u64> {
-        self.read(|known| known.version.subscribe())
+    pub(super) fn versions(&self) -> watch::Receiver<impl Send + Sync + use<>> {
+        self.0.subscribe()
     }
 
     /// The name in a client's certificate, or why the certificate is not valid at the time `at`.
@@ -170,7 +166,7 @@ impl Given {
         let unread = || "the certificate can't be read".to_owned();
         let leaf = EndEntityCert::try_from(leaf).map_err(|_| unread())?;
         let name = name_in(&leaf).ok_or_else(unread)?;
-        let checked = self.read(|known| known.check(&leaf, others, at));
+        let checked = self.0.borrow().check(&leaf, others, at);
         match checked {
             Ok(()) => Ok(name),
             Err(webpki::Error::CertExpired { not_after, .. }) => {
@@ -186,14 +182,6 @@ impl Given {
             )),
         }
     }
-
-    fn read<T>(&self, look: impl FnOnce(&Known) -> T) -> T {
-        look(&self.0.read().unwrap_or_else(PoisonError::into_inner))
-    }
-
-    fn change(&self, change: impl FnOnce(&mut Known)) {
-        change(&mut self.0.write().unwrap_or_else(PoisonError::into_inner));
-    }
 }
 
 impl Known {
@@ -208,13 +196,10 @@ impl Known {
         let lists: Vec<&CertRevocationList<'_>> = self.revoked.iter().collect();
         // An authority without a list revokes nothing.
         let revocation = RevocationOptionsBuilder::new(&lists).ok();
-        let revocation = revocation.map(|options| {
-            options
-                .with_status_policy(UnknownStatusPolicy::Allow)
-                .build()
-        });
+        let revocation =
+            revocation.map(|it| it.with_status_policy(UnknownStatusPolicy::Allow).build());
         let at = UnixTime::since_unix_epoch(at);
-        let algorithms = provider().signature_verification_algorithms.all;
+        let algorithms = algorithms().all;
         let usage = KeyUsage::client_auth();
         leaf.verify_for_usage(algorithms, &anchors, others, at, usage, revocation, None)
             .map(drop)
@@ -233,22 +218,16 @@ pub(super) fn pair(certificate: &[u8], key: &[u8]) -> Result<CertifiedKey, Given
 
 fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, GivenError> {
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    let all = all.map_err(|_| GivenError::NoCertificate)?;
-    (!all.is_empty())
-        .then_some(all)
-        .ok_or(GivenError::NoCertificate)
+    let some = all.ok().filter(|all| !all.is_empty());
+    some.ok_or(GivenError::NoCertificate)
 }
 
 /// The name in a certificate. This is the first URI, such as a SPIFFE ID, or else the first DNS
 /// name, or else the common name.
 fn name_in(leaf: &EndEntityCert<'_>) -> Option<String> {
-    let named = leaf
-        .valid_uri_names()
-        .next()
-        .or_else(|| leaf.valid_dns_names().next());
-    named
-        .or_else(|| common_name(leaf.subject()))
-        .map(str::to_owned)
+    let mut names = leaf.valid_uri_names().chain(leaf.valid_dns_names());
+    let name = names.next().or_else(|| common_name(leaf.subject()));
+    name.map(str::to_owned)
 }
 
 /// Finds the text after the identifier of a common name (X.520, 2.5.4.3) in the DER of a subject.

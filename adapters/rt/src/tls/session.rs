@@ -11,7 +11,7 @@ use std::io::{self, IoSlice, Read as _, Write as _};
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf};
 use tokio::net::TcpStream;
 
 /// How long a handshake may take.
@@ -32,6 +32,7 @@ enum Queue {
     /// Servers that connect to this one, and all outgoing connections.
     Others,
 }
+
 /// The answer of an HTTP port to a client that does not use TLS.
 const FOR_PLAIN_HTTP: &str = "this port uses TLS: use https://\n";
 
@@ -182,27 +183,16 @@ async fn answer_plain(socket: &mut TcpStream, text: &str) -> io::Result<()> {
          Content-Length: {}\r\n\r\n{text}",
         text.len(),
     );
-    poll_fn(|context| poll_write_once(socket, answer.as_bytes(), context)).await?;
-    poll_fn(|context| Pin::new(&mut *socket).poll_shutdown(context)).await?;
+    socket.write_all(answer.as_bytes()).await?;
+    socket.flush().await?;
+    socket.shutdown().await?;
     let mut rest = [0; 4096];
     for _ in 0..REST_BYTES_MAX / rest.len() {
-        let mut buffer = ReadBuf::new(&mut rest);
-        poll_fn(|context| Pin::new(&mut *socket).poll_read(context, &mut buffer)).await?;
-        if buffer.filled().is_empty() {
+        if socket.read(&mut rest).await? == 0 {
             break;
         }
     }
     Ok(())
-}
-
-/// Writes a few bytes, which any new socket accepts at once.
-fn poll_write_once(
-    socket: &mut TcpStream,
-    bytes: &[u8],
-    context: &mut Context<'_>,
-) -> Poll<io::Result<()>> {
-    ready!(Pin::new(&mut *socket).poll_write(context, bytes))?;
-    Pin::new(socket).poll_flush(context)
 }
 
 /// Computes something on another thread.
@@ -321,17 +311,11 @@ impl AsyncRead for Session {
             session.ended = state.peer_has_closed();
             // TLS itself may have to answer, for example with new keys. If the socket is full, the
             // answer leaves with the next write.
-            if let Poll::Ready(Err(error)) =
-                poll_send(&mut session.socket, &mut session.tls, context)
-            {
-                return Poll::Ready(Err(error));
-            }
+            let _sent = poll_send(&mut session.socket, &mut session.tls, context)?;
         }
         let count = session.readable.min(buffer.remaining());
-        let read = session
-            .tls
-            .reader()
-            .read(buffer.initialize_unfilled_to(count))?;
+        let unfilled = buffer.initialize_unfilled_to(count);
+        let read = session.tls.reader().read(unfilled)?;
         buffer.advance(read);
         session.readable -= read;
         Poll::Ready(Ok(()))

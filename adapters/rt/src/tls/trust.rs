@@ -3,8 +3,8 @@
 //! The dates of these certificates are ignored. A server whose clock starts at 1970 must still be
 //! let in, and the keys exist only in the memory of a process.
 
+use super::algorithms;
 use super::authority::{Authorities, AuthorityId};
-use super::provider;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::verify_tls13_signature;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -76,7 +76,7 @@ fn check(
         return Err(webpki::Error::UnknownIssuer);
     }
     let leaf = EndEntityCert::try_from(leaf)?;
-    let algorithms = provider().signature_verification_algorithms.all;
+    let algorithms = algorithms().all;
     let check_at = |time| {
         leaf.verify_for_usage(algorithms, &anchors, others, time, usage, None, None)
             .map(drop)
@@ -104,14 +104,7 @@ impl ServerCertVerifier for Servers {
         _: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let checked = check(
-            &self.0,
-            (leaf, others),
-            Role::Server,
-            KeyUsage::server_auth(),
-            now,
-        );
-        checked.map_err(|error| refused(&error))?;
+        check_server(&self.0, (leaf, others), KeyUsage::server_auth(), now)?;
         Ok(ServerCertVerified::assertion())
     }
 
@@ -130,29 +123,27 @@ impl ServerCertVerifier for Servers {
         cert: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(
-            message,
-            cert,
-            signed,
-            &provider().signature_verification_algorithms,
-        )
+        verify_tls13_signature(message, cert, signed, algorithms())
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        provider()
-            .signature_verification_algorithms
-            .supported_schemes()
+        algorithms().supported_schemes()
     }
 }
 
-fn refused(error: &webpki::Error) -> Error {
-    let why = match error {
+/// Checks the certificate of a server of the cluster, for a handshake.
+fn check_server(
+    believed: &Believed,
+    chain: (&CertificateDer<'_>, &[CertificateDer<'_>]),
+    usage: KeyUsage,
+    now: UnixTime,
+) -> Result<(), CertificateError> {
+    check(believed, chain, Role::Server, usage, now).map_err(|error| match error {
         webpki::Error::UnknownIssuer => CertificateError::UnknownIssuer,
         webpki::Error::InvalidSignatureForPublicKey => CertificateError::BadSignature,
         webpki::Error::CertNotValidForName(_) => CertificateError::NotValidForName,
         _ => CertificateError::ApplicationVerificationFailure,
-    };
-    Error::InvalidCertificate(why)
+    })
 }
 
 /// The clients that a port accepts.
@@ -191,14 +182,7 @@ impl ClientCertVerifier for Clients {
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         if self.callers == Callers::Servers {
-            let checked = check(
-                &self.believed,
-                (leaf, others),
-                Role::Server,
-                KeyUsage::client_auth(),
-                now,
-            );
-            checked.map_err(|error| refused(&error))?;
+            check_server(&self.believed, (leaf, others), KeyUsage::client_auth(), now)?;
         }
         Ok(ClientCertVerified::assertion())
     }
@@ -218,17 +202,10 @@ impl ClientCertVerifier for Clients {
         cert: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(
-            message,
-            cert,
-            signed,
-            &provider().signature_verification_algorithms,
-        )
+        verify_tls13_signature(message, cert, signed, algorithms())
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        provider()
-            .signature_verification_algorithms
-            .supported_schemes()
+        algorithms().supported_schemes()
     }
 }

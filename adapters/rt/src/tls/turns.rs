@@ -4,9 +4,10 @@
 //! time, a FIFO queue serves only those that are about to give up, and the retries keep it that long.
 //! With LIFO, a handshake that has begun also ends, so each one shortens the queue.
 
+use crate::lock;
 use crate::sync::oneshot;
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 /// A semaphore whose permits go to the newest waiter.
 pub(super) struct Turns(Mutex<State>);
@@ -30,17 +31,13 @@ impl Turns {
     pub(super) async fn take(&'static self) -> Turn {
         let (give, given) = oneshot::channel();
         {
-            let mut state = self.state();
+            let mut state = lock(&self.0);
             if state.free > 0 {
                 state.free -= 1;
                 return Turn(Some(self));
             }
             // The oldest waiters time out first. Under a lasting flood no permit reaches them.
-            while state
-                .waiting
-                .front()
-                .is_some_and(oneshot::Sender::is_closed)
-            {
+            while state.waiting.front().is_some_and(|it| it.is_closed()) {
                 state.waiting.pop_front();
             }
             state.waiting.push_back(give);
@@ -52,14 +49,10 @@ impl Turns {
 
     /// The newest waiter. If there is none, a permit becomes free.
     fn next(&self) -> Option<oneshot::Sender<Turn>> {
-        let mut state = self.state();
+        let mut state = lock(&self.0);
         let next = state.waiting.pop_back();
         state.free += usize::from(next.is_none());
         next
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -77,7 +70,7 @@ impl Drop for Turn {
 
 #[cfg(test)]
 mod tests {
-    use super::{Turn, Turns};
+    use super::{Turn, Turns, lock};
     use std::pin::Pin;
     use std::task::{Context, Poll, Waker};
 
@@ -99,7 +92,7 @@ mod tests {
         assert!(first.is_ready());
         drop([wait(), wait()]);
         let (mut old, mut new, leaves_late, leaves_early) = (wait(), wait(), wait(), wait());
-        assert_eq!(TURNS.state().waiting.len(), 4);
+        assert_eq!(lock(&TURNS.0).waiting.len(), 4);
         drop(leaves_early);
         drop(first);
         drop(leaves_late);
@@ -107,6 +100,6 @@ mod tests {
         assert!(second.is_ready() && poll(&mut old).is_pending());
         drop(second);
         assert!(poll(&mut old).is_ready());
-        assert_eq!(TURNS.state().free, 1);
+        assert_eq!(lock(&TURNS.0).free, 1);
     }
 }
