@@ -4,7 +4,6 @@ use crate::error::DiskError;
 use rustix::fs::statvfs;
 use std::fs;
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// What the disk has done since it was opened.
@@ -20,6 +19,15 @@ pub struct Counters {
     pub sync_time_max: Duration,
     /// The number of promises written to the superblock, each of which takes four syncs.
     pub promises: u64,
+}
+
+impl Counters {
+    pub(crate) fn synced(&mut self, bytes: u64, took: Duration) {
+        self.syncs += 1;
+        self.bytes += bytes;
+        self.sync_time += took;
+        self.sync_time_max = self.sync_time_max.max(took);
+    }
 }
 
 /// The space that a data directory uses.
@@ -59,38 +67,4 @@ fn bytes_in(folder: &Path) -> Result<u64, DiskError> {
     // Skips files that are removed meanwhile.
     let sizes = files.filter_map(|file| file.and_then(|file| file.metadata()).ok());
     Ok(sizes.map(|file| file.len()).sum())
-}
-
-/// The counters, shared with the thread that syncs.
-#[derive(Debug, Default)]
-pub(crate) struct Tally {
-    syncs: AtomicU64,
-    bytes: AtomicU64,
-    nanos: AtomicU64,
-    nanos_max: AtomicU64,
-    promises: AtomicU64,
-}
-
-impl Tally {
-    pub(crate) fn synced(&self, bytes: u64, took: Duration) {
-        let nanos = u64::try_from(took.as_nanos()).unwrap_or(u64::MAX);
-        self.syncs.fetch_add(1, Ordering::Relaxed);
-        self.bytes.fetch_add(bytes, Ordering::Relaxed);
-        self.nanos.fetch_add(nanos, Ordering::Relaxed);
-        self.nanos_max.fetch_max(nanos, Ordering::Relaxed);
-    }
-
-    pub(crate) fn promised(&self) {
-        self.promises.fetch_add(1, Ordering::Relaxed);
-    }
-
-    pub(crate) fn read(&self) -> Counters {
-        Counters {
-            syncs: self.syncs.load(Ordering::Relaxed),
-            bytes: self.bytes.load(Ordering::Relaxed),
-            sync_time: Duration::from_nanos(self.nanos.load(Ordering::Relaxed)),
-            sync_time_max: Duration::from_nanos(self.nanos_max.load(Ordering::Relaxed)),
-            promises: self.promises.load(Ordering::Relaxed),
-        }
-    }
 }

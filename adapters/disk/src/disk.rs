@@ -1,7 +1,7 @@
 //! An open data directory.
 
 use crate::active::Active;
-use crate::counters::{Counters, Tally};
+use crate::counters::Counters;
 use crate::error::DiskError;
 use crate::files::Files;
 use crate::lock::Lock;
@@ -12,27 +12,18 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
 use tenure_core::ids::{Ballot, RecordNo, SegmentNo, Slot};
+use tenure_core::node::input::Space;
 use tenure_core::replica::record::Record;
 use tenure_core::wal::superblock::{Durable, Superblock};
 use tenure_core::wal::writer::{Group, Writer};
 
 /// How many segments stay open for reading.
 const READERS_MAX: usize = 8;
-
-/// Whether the disk has room for new work.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Space {
-    /// There is room.
-    Enough,
-    /// New work must be refused. Only the emergency segment is left, for work that has begun, and
-    /// no further segment could be made. The disk tries again by itself, after 1 to 16 s.
-    Low,
-}
 
 /// An open data directory. Dropping it waits for the segment that is being made.
 pub struct Disk {
@@ -54,7 +45,7 @@ pub struct Disk {
 /// The state that the appending thread shares with the threads that sync and write snapshots.
 #[derive(Debug, Default)]
 pub(crate) struct Shared {
-    tally: Tally,
+    counters: Mutex<Counters>,
     /// Whether a write or a sync failed.
     failed: AtomicBool,
     /// Whether a stored group is not synced yet.
@@ -69,9 +60,9 @@ pub(crate) struct Shared {
 const KEEPS: Duration = Duration::from_secs(2);
 
 impl Shared {
-    pub(crate) fn fail<T>(&self, error: DiskError) -> Result<T, DiskError> {
-        self.failed.store(true, Ordering::SeqCst);
-        Err(error)
+    /// Passes on the result of a write or a sync. After an error the disk refuses every call.
+    pub(crate) fn or_fail<T>(&self, result: Result<T, DiskError>) -> Result<T, DiskError> {
+        result.inspect_err(|_| self.failed.store(true, Ordering::SeqCst))
     }
 
     pub(crate) fn check(&self) -> Result<(), DiskError> {
@@ -87,18 +78,21 @@ impl Shared {
 
     /// Sets when a snapshot was last written to. `None` means that it is finished or given up.
     pub(crate) fn keeps(&self, at: Option<Instant>) {
-        *self.kept_at.lock().unwrap_or_else(PoisonError::into_inner) = at;
+        *lock(&self.kept_at) = at;
     }
 
     /// Whether a snapshot is being written. If space is scarce, it goes before a spare segment.
     pub(crate) fn is_keeping(&self) -> bool {
-        let at = *self.kept_at.lock().unwrap_or_else(PoisonError::into_inner);
-        at.is_some_and(|at| at.elapsed() < KEEPS)
+        lock(&self.kept_at).is_some_and(|at| at.elapsed() < KEEPS)
     }
 
     pub(crate) fn newest_snapshot(&self) -> Slot {
         Slot::new(self.newest_snapshot.load(Ordering::SeqCst))
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Reads the counters of a disk, from any thread.
@@ -108,7 +102,7 @@ pub struct Counting(Arc<Shared>);
 impl Counting {
     /// The counters since the disk was opened.
     pub fn read(&self) -> Counters {
-        self.0.tally.read()
+        *lock(&self.0.counters)
     }
 }
 
@@ -148,10 +142,9 @@ impl Sealed {
             return Ok(None);
         };
         let began = Instant::now();
-        if let Err(error) = stored.files.sync((&stored.file, &stored.path)) {
-            return self.shared.fail(error);
-        }
-        self.shared.tally.synced(stored.bytes, began.elapsed());
+        let synced = stored.files.sync((&stored.file, &stored.path));
+        self.shared.or_fail(synced)?;
+        lock(&self.shared.counters).synced(stored.bytes, began.elapsed());
         self.shared.in_flight.store(false, Ordering::SeqCst);
         Ok(Some(stored.through))
     }
@@ -192,11 +185,9 @@ impl Disk {
         } else {
             self.writer.seal()
         };
-        let stored = match group.map(|group| self.store(group)).transpose() {
-            Ok(stored) => stored,
-            // The writer has already counted the group, so it can't be stored again.
-            Err(error) => return self.shared.fail(error),
-        };
+        let stored = group.map(|group| self.store(group)).transpose();
+        // The writer has already counted the group, so it can't be stored again.
+        let stored = self.shared.or_fail(stored)?;
         Ok(Sealed {
             shared: Arc::clone(&self.shared),
             stored,
@@ -215,17 +206,10 @@ impl Disk {
         membership: Option<Membership>,
     ) -> Result<(), DiskError> {
         self.shared.check()?;
-        let Some(durable) = self.superblock.take() else {
-            return Err(DiskError::SuperblockAway);
-        };
-        match self
-            .superblock_file
-            .write(durable.promise(ballot, membership))
-        {
-            Ok(durable) => self.superblock = Some(durable),
-            Err(error) => return self.shared.fail(error),
-        }
-        self.shared.tally.promised();
+        let durable = self.superblock.take().ok_or(DiskError::SuperblockAway)?;
+        let pending = durable.promise(ballot, membership);
+        self.superblock = Some(self.shared.or_fail(self.superblock_file.write(pending))?);
+        lock(&self.shared.counters).promises += 1;
         Ok(())
     }
 
@@ -240,32 +224,26 @@ impl Disk {
         self.shared.check()?;
         let mut plan = self.writer.index().plan(from, upto);
         while let Some(piece) = plan.next_piece() {
-            let file = reader(&mut self.readers, &self.segments, piece.segment)?;
-            let bytes = self
-                .segments
-                .read(piece.segment, file, piece.offset, piece.len)?;
+            let (number, offset) = (piece.segment, piece.offset);
+            let file = reader(&mut self.readers, &self.segments, number)?;
+            let bytes = self.segments.read(number, file, offset, piece.len)?;
             let taken = plan.take(&piece, &bytes);
-            taken.map_err(|damage| DiskError::Damaged {
-                dir: self.dir.clone(),
-                damage: Box::new(damage),
-            })?;
+            taken.map_err(DiskError::damaged(&self.dir))?;
         }
         Ok(plan.finish())
     }
 
-    /// Whether the disk has room for new work. If there was none, it looks for room again from time
-    /// to time.
+    /// Whether the disk has room for new work. At `Space::Low` new work must be refused: only the
+    /// emergency segment is left, for work that has begun, and no further segment could be made. The
+    /// disk then tries again by itself, after 1 to 16 s.
     ///
     /// # Errors
     ///
     /// The disk failed.
     pub fn space(&mut self) -> Result<Space, DiskError> {
         self.check()?;
-        Ok(if self.spares.are_low() {
-            Space::Low
-        } else {
-            Space::Enough
-        })
+        let is_low = self.spares.are_low();
+        Ok(if is_low { Space::Low } else { Space::Enough })
     }
 
     /// Waits for the segment that is being made. Call this before the same process opens the
@@ -280,11 +258,6 @@ impl Disk {
         self.check()
     }
 
-    /// Whether the last group has records, so that a trailing seal is due.
-    pub fn wants_trailing_seal(&self) -> bool {
-        self.writer.wants_trailing_seal()
-    }
-
     /// The superblock. `None` while a truncation has it, and after a failed write.
     pub fn superblock(&self) -> Option<&Superblock> {
         self.superblock.as_ref().map(Durable::superblock)
@@ -292,7 +265,7 @@ impl Disk {
 
     /// The counters since the disk was opened.
     pub fn counters(&self) -> Counters {
-        self.shared.tally.read()
+        *lock(&self.shared.counters)
     }
 
     /// A reader for [`Disk::counters`] that works on any thread.
@@ -313,15 +286,12 @@ impl Disk {
     /// Reports any failure so far, also of the thread that makes segments.
     fn check(&mut self) -> Result<(), DiskError> {
         self.shared.check()?;
-        match self.spares.check() {
-            Ok(()) => Ok(()),
-            Err(error) => self.shared.fail(error),
-        }
+        self.shared.or_fail(self.spares.check())
     }
 
     fn need_segment(&mut self) -> Result<(), DiskError> {
         match self.spares.need() {
-            Err(error) if error.is_failed_sync() => self.shared.fail(error),
+            Err(error) if error.is_failed_sync() => self.shared.or_fail(Err(error)),
             needed => needed,
         }
     }

@@ -1,6 +1,6 @@
 //! The errors of a data directory. Each names the directory or the file.
 
-use std::io;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use tenure_core::ids::{ClusterId, NodeId};
 use tenure_core::wal::damage::Damage;
@@ -16,37 +16,20 @@ pub(crate) const SYNCED: &str = "synced";
 #[derive(Debug, thiserror::Error)]
 pub enum DiskError {
     /// Another process uses the directory.
-    #[error("the data directory {} is in use by another server", dir.display())]
-    InUse {
-        /// The directory.
-        dir: PathBuf,
-    },
+    #[error("the data directory {0} is in use by another server")]
+    InUse(PathBuf),
     /// The directory has no log yet.
-    #[error("{} is not a data directory yet", dir.display())]
-    NotFormatted {
-        /// The directory.
-        dir: PathBuf,
-    },
+    #[error("{0} is not a data directory yet")]
+    NotFormatted(PathBuf),
     /// The directory already has a log.
-    #[error("{} is already a data directory", dir.display())]
-    AlreadyFormatted {
-        /// The directory.
-        dir: PathBuf,
-    },
+    #[error("{0} is already a data directory")]
+    AlreadyFormatted(PathBuf),
     /// The directory has segments but no superblock, so the promises of this server are lost.
-    #[error("the data directory {} has a log, but no superblock", dir.display())]
-    SuperblockMissing {
-        /// The directory.
-        dir: PathBuf,
-    },
+    #[error("the data directory {0} has a log, but no superblock")]
+    SuperblockMissing(PathBuf),
     /// The superblock is invalid.
-    #[error("the data directory {}: {error}", dir.display())]
-    Superblock {
-        /// The directory.
-        dir: PathBuf,
-        /// The reason.
-        error: SuperblockError,
-    },
+    #[error("the data directory {0}: {1}")]
+    Superblock(PathBuf, SuperblockError),
     /// The directory belongs to another cluster.
     #[error("the data directory {} belongs to cluster {found}, not to {expected}", dir.display())]
     OtherCluster {
@@ -68,30 +51,15 @@ pub enum DiskError {
         found: NodeId,
     },
     /// The beginning of the log was removed, and no whole snapshot replaces it.
-    #[error("the data directory {}: {missing}", dir.display())]
-    SnapshotMissing {
-        /// The directory.
-        dir: PathBuf,
-        /// The snapshot that is required.
-        missing: SnapshotMissing,
-    },
+    #[error("the data directory {0}: {1}")]
+    SnapshotMissing(PathBuf, SnapshotMissing),
     /// The file of a snapshot is damaged. It is left as it is, and an older snapshot may still be
     /// usable.
-    #[error("{}: {damage}", path.display())]
-    SnapshotDamaged {
-        /// The file.
-        path: PathBuf,
-        /// The place and the kind of the damage.
-        damage: SnapshotDamage,
-    },
+    #[error("{0}: {1}")]
+    SnapshotDamaged(PathBuf, SnapshotDamage),
     /// The file of a snapshot is whole, but its state can't be restored.
-    #[error("{} can't be restored: {reason}", path.display())]
-    SnapshotRefused {
-        /// The file.
-        path: PathBuf,
-        /// The reason.
-        reason: String,
-    },
+    #[error("{0} can't be restored: {1}")]
+    SnapshotRefused(PathBuf, String),
     /// The log is damaged. It is left as it is.
     #[error("the log in {} is damaged at {damage}", dir.display())]
     Damaged {
@@ -144,9 +112,15 @@ impl DiskError {
         let path = path.to_owned();
         move |error| Self::Io { doing, path, error }
     }
-}
 
-impl DiskError {
+    /// For `map_err` after a check of the log in `dir`.
+    pub(crate) fn damaged(dir: &Path) -> impl Fn(Damage) -> Self + Copy {
+        move |damage| Self::Damaged {
+            dir: dir.to_owned(),
+            damage: Box::new(damage),
+        }
+    }
+
     /// Whether a sync failed. A failed sync, and the work that it was for, is never tried again:
     /// the kernel reports the failure once and calls the next sync a success (Rebello et al., "Can
     /// Applications Recover from fsync Failures?", ATC 2020).
@@ -156,57 +130,34 @@ impl DiskError {
 
     /// Whether there is no room. Then what was written can be given up and tried again later.
     pub fn is_full(&self) -> bool {
+        use ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
+        matches!(self.kind(), StorageFull | QuotaExceeded | FileTooLarge)
+    }
+
+    fn kind(&self) -> ErrorKind {
         match self {
-            Self::Full { .. } => true,
-            Self::Io { error, .. } => is_full(error),
-            Self::InUse { .. }
-            | Self::NotFormatted { .. }
-            | Self::AlreadyFormatted { .. }
-            | Self::SuperblockMissing { .. }
-            | Self::Superblock { .. }
-            | Self::OtherCluster { .. }
+            Self::Io { error, .. } | Self::Full { error, .. } => error.kind(),
+            Self::Damaged { .. }
+            | Self::SnapshotDamaged(..)
+            | Self::SnapshotRefused(..)
+            | Self::Superblock(..) => ErrorKind::InvalidData,
+            Self::SnapshotMissing(..) | Self::NotFormatted(_) | Self::SuperblockMissing(_) => {
+                ErrorKind::NotFound
+            }
+            Self::InUse(_) => ErrorKind::ResourceBusy,
+            Self::AlreadyFormatted(_) => ErrorKind::AlreadyExists,
+            Self::OtherCluster { .. }
             | Self::OtherNode { .. }
-            | Self::SnapshotMissing { .. }
-            | Self::SnapshotDamaged { .. }
-            | Self::SnapshotRefused { .. }
-            | Self::Damaged { .. }
             | Self::Append(_)
             | Self::NotSynced
             | Self::SuperblockAway
-            | Self::Failed => false,
+            | Self::Failed => ErrorKind::Other,
         }
     }
 }
 
-/// Whether the system reported that there is no room.
-pub(crate) fn is_full(error: &io::Error) -> bool {
-    matches!(
-        error.kind(),
-        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded | io::ErrorKind::FileTooLarge
-    )
-}
-
 impl From<DiskError> for io::Error {
     fn from(error: DiskError) -> Self {
-        let kind = match &error {
-            DiskError::Io { error, .. } | DiskError::Full { error, .. } => error.kind(),
-            DiskError::Damaged { .. }
-            | DiskError::SnapshotDamaged { .. }
-            | DiskError::SnapshotRefused { .. }
-            | DiskError::Superblock { .. } => io::ErrorKind::InvalidData,
-            DiskError::SnapshotMissing { .. } => io::ErrorKind::NotFound,
-            DiskError::InUse { .. } => io::ErrorKind::ResourceBusy,
-            DiskError::NotFormatted { .. } | DiskError::SuperblockMissing { .. } => {
-                io::ErrorKind::NotFound
-            }
-            DiskError::AlreadyFormatted { .. } => io::ErrorKind::AlreadyExists,
-            DiskError::OtherCluster { .. }
-            | DiskError::OtherNode { .. }
-            | DiskError::Append(_)
-            | DiskError::NotSynced
-            | DiskError::SuperblockAway
-            | DiskError::Failed => io::ErrorKind::Other,
-        };
-        Self::new(kind, error)
+        Self::new(error.kind(), error)
     }
 }

@@ -1,12 +1,13 @@
 //! Operations on files. Each is reported to the trace, from which tests make crash images.
 
 use crate::error::{DiskError, SYNCED};
-use crate::trace::{Trace, trace};
+use crate::trace::Trace;
 use bytes::Bytes;
+use rustix::fs::{Advice, fadvise};
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::FileExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc::SyncSender;
 
 /// Creates, writes, syncs, renames and removes files, and reports each step to the trace.
@@ -97,7 +98,28 @@ impl Files {
         Ok(())
     }
 
+    /// Reports an operation to the test, if there is one.
     fn tell(&self, what: impl FnOnce() -> Trace) {
-        trace(&self.trace, what);
+        if let Some(trace) = &self.trace {
+            // The disk goes on when the test has stopped listening.
+            drop(trace.send(what()));
+        }
     }
+}
+
+/// Opens an existing file for reading and writing.
+pub(crate) fn open(path: &Path) -> Result<File, DiskError> {
+    let opened = OpenOptions::new().read(true).write(true).open(path);
+    opened.map_err(DiskError::io("opened", path))
+}
+
+/// Tells the kernel how to cache the whole file.
+pub(crate) fn advise((file, path): (&File, &Path), advice: Advice) -> Result<(), DiskError> {
+    fadvise(file, 0, None, advice).map_err(|error| DiskError::io("advised", path)(error.into()))
+}
+
+/// The paths of the entries of a folder.
+pub(crate) fn list(folder: &Path) -> Result<Vec<PathBuf>, DiskError> {
+    let paths = fs::read_dir(folder).and_then(|all| all.map(|entry| Ok(entry?.path())).collect());
+    paths.map_err(DiskError::io("read", folder))
 }

@@ -10,14 +10,13 @@
 
 use crate::disk::Shared;
 use crate::error::DiskError;
-use crate::files::Files;
+use crate::files::{self, Files, advise};
 use crate::lock::Lock;
 use crate::truncation::Truncation;
 use bytes::Bytes;
-use rustix::fs::{Advice, fadvise};
+use rustix::fs::Advice;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -54,8 +53,8 @@ pub struct Keeper {
     /// The snapshots that this process has written, or read to their end.
     whole: BTreeMap<SnapshotId, Contents>,
     damaged: BTreeSet<SnapshotId>,
-    /// Segments that the superblock does not name any more, each with its folder.
-    let_go: Vec<(PathBuf, PathBuf)>,
+    /// Segments that the superblock does not name any more.
+    let_go: Vec<PathBuf>,
     /// Keeps the directory locked while snapshots are written.
     _lock: Arc<Lock>,
 }
@@ -97,9 +96,8 @@ impl Keeper {
             fs::create_dir_all(folder).map_err(DiskError::io("made", folder))?;
         }
         keeper.files.sync_folder(dir)?;
-        let read = || DiskError::io("read", &keeper.unfinished);
-        for entry in fs::read_dir(&keeper.unfinished).map_err(read())? {
-            keeper.files.remove(&entry.map_err(read())?.path())?;
+        for path in files::list(&keeper.unfinished)? {
+            keeper.files.remove(&path)?;
         }
         // A killed process may have left a name that is only in the cache. It is treated as
         // durable, so the folder is synced first.
@@ -119,19 +117,15 @@ impl Keeper {
         if index == 0 {
             self.abandon(None)?;
         }
-        let written = match self.writing.take() {
-            Some(writing) => self.add(writing, slot, index, bytes).map(Some),
-            None if index == 0 => self
-                .begin(slot)
-                .and_then(|writing| self.add(writing, slot, index, bytes))
-                .map(Some),
+        let writing = match self.writing.take() {
+            Some(writing) => Ok(writing),
+            None if index == 0 => self.begin(slot),
             // The snapshot was given up, so its other chunks are ignored.
-            None => Ok(None),
+            None => return Ok(()),
         };
-        match written {
-            Ok(writing) => self.writing = writing,
+        match writing.and_then(|writing| self.add(writing, slot, index, bytes)) {
             Err(error) if error.is_full() => self.no_room(slot, &error)?,
-            Err(error) => return self.shared.fail(error),
+            written => self.writing = Some(self.shared.or_fail(written)?),
         }
         Ok(())
     }
@@ -145,10 +139,8 @@ impl Keeper {
         if newest.is_none_or(|newest| self.damaged.contains(&newest)) {
             return Ok(());
         }
-        match self.prune(1, &[]) {
-            Ok(()) => Ok(()),
-            Err(error) => self.shared.fail(error),
-        }
+        let pruned = self.prune(1, &[]);
+        self.shared.or_fail(pruned)
     }
 
     /// Gives up the snapshot that is being written.
@@ -188,22 +180,18 @@ impl Keeper {
             self.abandon(Some((slot, why.clone())))?;
             return Ok(Kept::GivenUp(why));
         }
-        match self.finish(writing, id) {
-            Ok(contents) => {
-                self.damaged.remove(&id);
-                self.whole.insert(id, contents);
-            }
+        let contents = match self.finish(writing, id) {
             Err(error) if error.is_full() => {
                 self.no_room(slot, &error)?;
                 return Ok(Kept::GivenUp(error.to_string()));
             }
-            Err(error) => return self.shared.fail(error),
+            finished => self.shared.or_fail(finished)?,
         };
+        self.damaged.remove(&id);
+        self.whole.insert(id, contents);
         self.shared.snapshot_is_durable(id.slot);
-        match self.prune(KEPT, keep) {
-            Ok(()) => Ok(Kept::Durable),
-            Err(error) => self.shared.fail(error),
-        }
+        let pruned = self.prune(KEPT, keep);
+        self.shared.or_fail(pruned).map(|()| Kept::Durable)
     }
 
     /// Reads a chunk of a snapshot. `None` if there is no such snapshot or chunk.
@@ -220,11 +208,8 @@ impl Keeper {
             }
             self.read(id, &mut |_| Ok(()))?;
         }
-        let Some((contents, place)) = self
-            .whole
-            .get(&id)
-            .and_then(|contents| Some((contents, contents.place(index)?)))
-        else {
+        let contents = &self.whole[&id];
+        let Some(place) = contents.place(index) else {
             return Ok(None);
         };
         let io = || DiskError::io("read", &path);
@@ -236,7 +221,7 @@ impl Keeper {
             Err(damage) => {
                 self.whole.remove(&id);
                 self.damaged.insert(id);
-                return Err(DiskError::SnapshotDamaged { path, damage });
+                return Err(DiskError::SnapshotDamaged(path, damage));
             }
         };
         let head = bytes.len() - payload;
@@ -251,10 +236,7 @@ impl Keeper {
     /// The disk failed.
     pub fn truncate(&mut self, truncation: &mut Truncation) -> Result<(), DiskError> {
         self.shared.check()?;
-        match truncation.run() {
-            Ok(segments) => self.let_go.extend(segments),
-            Err(error) => return self.shared.fail(error),
-        }
+        self.let_go.extend(self.shared.or_fail(truncation.run())?);
         Ok(())
     }
 
@@ -267,15 +249,12 @@ impl Keeper {
     pub fn tidy(&mut self) -> Result<(), DiskError> {
         self.shared.check()?;
         let let_go = std::mem::take(&mut self.let_go);
-        let removed = let_go
-            .iter()
-            .try_for_each(|(_, segment)| self.files.remove(segment));
-        let last = let_go.last();
-        let synced = removed
-            .and_then(|()| last.map_or(Ok(()), |(folder, _)| self.files.sync_folder(folder)));
-        match synced {
-            Ok(()) => Ok(()),
-            Err(error) => self.shared.fail(error),
+        for segment in &let_go {
+            self.shared.or_fail(self.files.remove(segment))?;
+        }
+        match let_go.last().and_then(|segment| segment.parent()) {
+            Some(folder) => self.shared.or_fail(self.files.sync_folder(folder)),
+            None => Ok(()),
         }
     }
 
@@ -289,17 +268,14 @@ impl Keeper {
         let at = len.saturating_sub(u64::try_from(END_BYTES).unwrap_or(u64::MAX));
         file.read_exact_at(&mut end, at).map_err(io())?;
         let chunks = chunks_at_end(self.cluster, id, &end, len);
-        chunks.map_err(|damage| DiskError::SnapshotDamaged { path, damage })
+        chunks.map_err(|damage| DiskError::SnapshotDamaged(path, damage))
     }
 
     /// The snapshots in `snap/`, the newest first. Files with other names are ignored.
     pub(crate) fn named(&self) -> Result<Vec<SnapshotId>, DiskError> {
-        let read = || DiskError::io("read", &self.folder);
-        let mut found = Vec::new();
-        for entry in fs::read_dir(&self.folder).map_err(read())? {
-            let name = entry.map_err(read())?.file_name();
-            found.extend(name.to_str().and_then(id_of));
-        }
+        let paths = files::list(&self.folder)?;
+        let names = paths.iter().filter_map(|path| path.file_name()?.to_str());
+        let mut found: Vec<_> = names.filter_map(id_of).collect();
         found.sort();
         found.reverse();
         Ok(found)
@@ -312,18 +288,13 @@ impl Keeper {
         id: SnapshotId,
         take: &mut dyn FnMut(&[u8]) -> Result<(), String>,
     ) -> Result<u32, DiskError> {
-        match self.read_file(id, take) {
-            Ok(contents) => {
-                let chunks = contents.chunks();
-                self.whole.insert(id, contents);
-                self.shared.snapshot_is_durable(id.slot);
-                Ok(chunks)
-            }
-            Err(error) => {
-                self.damaged.insert(id);
-                Err(error)
-            }
-        }
+        let contents = self.read_file(id, take).inspect_err(|_| {
+            self.damaged.insert(id);
+        })?;
+        let chunks = contents.chunks();
+        self.whole.insert(id, contents);
+        self.shared.snapshot_is_durable(id.slot);
+        Ok(chunks)
     }
 
     /// Whether this process has written the snapshot, or read it to its end.
@@ -380,17 +351,11 @@ impl Keeper {
 
     /// Makes the file durable, then renames it, then syncs the folder.
     fn finish(&self, writing: Writing, id: SnapshotId) -> Result<Contents, DiskError> {
-        let Writing {
-            path,
-            file,
-            encoder,
-            at,
-            ..
-        } = writing;
-        let (end, contents) = encoder.finish(id.hash);
-        self.files.write((&file, &path), at, &end)?;
-        self.files.sync((&file, &path))?;
-        self.files.rename(&path, &self.path(id))?;
+        let place = (&writing.file, &*writing.path);
+        let (end, contents) = writing.encoder.finish(id.hash);
+        self.files.write(place, writing.at, &end)?;
+        self.files.sync(place)?;
+        self.files.rename(&writing.path, &self.path(id))?;
         self.files.sync_folder(&self.folder)?;
         Ok(contents)
     }
@@ -403,13 +368,8 @@ impl Keeper {
         let Some(slot) = slot else {
             return Ok(());
         };
-        match self
-            .files
-            .remove(&self.unfinished.join(format!("{slot}.snap")))
-        {
-            Ok(()) => Ok(()),
-            Err(error) => self.shared.fail(error),
-        }
+        let path = self.unfinished.join(format!("{slot}.snap"));
+        self.shared.or_fail(self.files.remove(&path))
     }
 
     /// Removes all snapshots but the newest `keep` and those in `also`. Damaged ones do not count
@@ -442,13 +402,9 @@ impl Keeper {
         let path = self.path(id);
         let io = || DiskError::io("read", &path);
         let file = File::open(&path).map_err(io())?;
-        let forgotten = fadvise(&file, 0, None, Advice::DontNeed).map_err(io::Error::from);
-        forgotten.map_err(DiskError::io("advised", &path))?;
+        advise((&file, &path), Advice::DontNeed)?;
         let len = file.metadata().map_err(io())?.len();
-        let damaged = |damage| DiskError::SnapshotDamaged {
-            path: path.clone(),
-            damage,
-        };
+        let damaged = |damage| DiskError::SnapshotDamaged(path.clone(), damage);
         let mut reader = Reader::new(self.cluster, id, len);
         let (mut at, mut bytes) = (0, Vec::new());
         while !reader.is_done() {
@@ -457,10 +413,7 @@ impl Keeper {
             file.read_exact_at(&mut bytes, at).map_err(io())?;
             at += u64::try_from(wanted).unwrap_or(u64::MAX);
             if let Some(chunk) = reader.take(&bytes).map_err(damaged)? {
-                take(chunk).map_err(|reason| DiskError::SnapshotRefused {
-                    path: path.clone(),
-                    reason,
-                })?;
+                take(chunk).map_err(|reason| DiskError::SnapshotRefused(path.clone(), reason))?;
             }
         }
         Ok(reader.finish())

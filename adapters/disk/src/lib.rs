@@ -38,10 +38,11 @@ mod trace;
 mod truncation;
 
 pub use counters::{Counters, Used};
-pub use disk::{Counting, Disk, Sealed, Space};
+pub use disk::{Counting, Disk, Sealed};
 pub use error::DiskError;
 pub use keeper::{Keeper, Kept};
 pub use lock::Lock;
 pub use opening::{Opening, Options, Owner};
+pub use tenure_core::node::input::Space;
 pub use trace::Trace;
 pub use truncation::Truncation;

@@ -21,7 +21,6 @@ use std::thread;
 use std::time::Duration;
 use tenure_core::ids::{ClusterId, Incarnation, NodeId, SegmentNo, SnapshotId};
 use tenure_core::replica::record::Recovered;
-use tenure_core::wal::damage::Damage;
 use tenure_core::wal::recovery::{Floor, Recovery, Tail};
 use tenure_core::wal::superblock::{self, Durable, Superblock};
 use tenure_core::wal::{Identity, Sizes};
@@ -74,12 +73,7 @@ impl Disk {
             return Ok(None);
         }
         let file = SuperblockFile::open(&dir.join(SUPERBLOCK), Files::default())?;
-        let found = file
-            .read(Duration::ZERO)?
-            .map_err(|error| DiskError::Superblock {
-                dir: dir.to_owned(),
-                error,
-            })?;
+        let found = file.read(dir, Duration::ZERO)?;
         let Identity { cluster, node, .. } = found.superblock().identity;
         Ok(Some(Owner { cluster, node }))
     }
@@ -101,15 +95,14 @@ impl Disk {
         let made = fs::create_dir_all(segments.folder());
         made.map_err(DiskError::io("made", segments.folder()))?;
         let _lock = Lock::take(dir)?;
-        let dir_owned = || dir.to_owned();
         if Self::is_formatted(dir) {
-            return Err(DiskError::AlreadyFormatted { dir: dir_owned() });
+            return Err(DiskError::AlreadyFormatted(dir.to_owned()));
         }
         let unfinished = dir.join(UNFINISHED);
         for number in segments.list()? {
             // Segments without a superblock are expected only after an interrupted call.
             if !unfinished.exists() {
-                return Err(DiskError::SuperblockMissing { dir: dir_owned() });
+                return Err(DiskError::SuperblockMissing(dir.to_owned()));
             }
             segments.remove(number)?;
         }
@@ -173,15 +166,11 @@ impl Opening {
         check_formatted(dir, &segments)?;
         let lock = Arc::new(Lock::take(dir)?);
         let file = SuperblockFile::open(&dir.join(SUPERBLOCK), files.clone())?;
-        let superblock = open_superblock(dir, owner, (&file, options.since_1970))?;
+        let pending = file.read(dir, options.since_1970)?;
+        check_owner(dir, owner, pending.superblock().identity)?;
+        let superblock = file.write(pending)?;
         let shared = Arc::new(Shared::default());
-        let keeper = Keeper::open(
-            dir,
-            owner.cluster,
-            files,
-            Arc::clone(&shared),
-            Arc::clone(&lock),
-        )?;
+        let keeper = Keeper::open(dir, owner.cluster, files, shared.clone(), lock.clone())?;
         let newest = keeper.named()?.first().copied();
         Ok(Self {
             dir: dir.to_owned(),
@@ -232,10 +221,8 @@ impl Opening {
         let superblock = self.superblock();
         let slot = |id: Option<SnapshotId>| id.map(|id| id.slot).unwrap_or_default();
         let floor = Floor::of(superblock, slot(whole), slot(self.newest));
-        let floor = floor.map_err(|missing| DiskError::SnapshotMissing {
-            dir: self.dir.clone(),
-            missing,
-        })?;
+        let floor =
+            floor.map_err(|missing| DiskError::SnapshotMissing(self.dir.clone(), missing))?;
         Ok(Recovery::new(superblock, self.options.sizes, floor))
     }
 
@@ -264,10 +251,8 @@ impl Opening {
 
     /// The error for a newest snapshot from which the state can't be restored.
     pub fn refuse(&self, reason: String) -> DiskError {
-        let path = self
-            .newest
-            .map_or_else(|| self.dir.clone(), |id| self.keeper.path(id));
-        DiskError::SnapshotRefused { path, reason }
+        let path = self.newest.map(|id| self.keeper.path(id));
+        DiskError::SnapshotRefused(path.unwrap_or_else(|| self.dir.clone()), reason)
     }
 
     /// Recovers the log above the snapshot that was read, and makes its end safe.
@@ -290,13 +275,7 @@ impl Opening {
         let active = Active::new(number, self.segments.open(number)?);
         let active = active.map_err(DiskError::io("mapped", &self.segments.path(number)))?;
         let (segments, sizes) = (self.segments.clone(), self.options.sizes);
-        let spares = Spares::new(
-            segments,
-            sizes,
-            number.next(),
-            found,
-            Arc::clone(&self.shared),
-        );
+        let spares = Spares::new(segments, sizes, number.next(), found, self.shared.clone());
         let mut disk = Disk {
             dir: self.dir,
             segments: self.segments,
@@ -323,40 +302,30 @@ fn check_formatted(dir: &Path, segments: &Segments) -> Result<(), DiskError> {
     if Disk::is_formatted(dir) {
         return Ok(());
     }
-    let dir_owned = dir.to_owned();
     let unfinished = dir.join(UNFINISHED).exists() || !segments.folder().is_dir();
     if unfinished || segments.list()?.is_empty() {
-        return Err(DiskError::NotFormatted { dir: dir_owned });
+        return Err(DiskError::NotFormatted(dir.to_owned()));
     }
-    Err(DiskError::SuperblockMissing { dir: dir_owned })
+    Err(DiskError::SuperblockMissing(dir.to_owned()))
 }
 
-/// Begins a new boot, if the directory belongs to this server.
-fn open_superblock(
-    dir: &Path,
-    owner: Owner,
-    (file, since_1970): (&SuperblockFile, Duration),
-) -> Result<Durable, DiskError> {
-    let dir = || dir.to_owned();
-    let pending = file
-        .read(since_1970)?
-        .map_err(|error| DiskError::Superblock { dir: dir(), error })?;
-    let found = pending.superblock().identity;
+/// Checks that the directory belongs to this server.
+fn check_owner(dir: &Path, owner: Owner, found: Identity) -> Result<(), DiskError> {
     if found.cluster != owner.cluster {
         return Err(DiskError::OtherCluster {
-            dir: dir(),
+            dir: dir.to_owned(),
             expected: owner.cluster,
             found: found.cluster,
         });
     }
     if found.node != owner.node {
         return Err(DiskError::OtherNode {
-            dir: dir(),
+            dir: dir.to_owned(),
             expected: owner.node,
             found: found.node,
         });
     }
-    file.write(pending)
+    Ok(())
 }
 
 /// Recovers the log from its segments.
@@ -366,10 +335,7 @@ fn recover(
     superblock: &Superblock,
     mut recovery: Recovery,
 ) -> Result<Tail, DiskError> {
-    let damaged = |damage: Damage| DiskError::Damaged {
-        dir: dir.to_owned(),
-        damage: Box::new(damage),
-    };
+    let damaged = DiskError::damaged(dir);
     for number in segments.list()? {
         let next = recovery.next_segment();
         if number < superblock.first_segment {

@@ -6,10 +6,10 @@
 //! `msync` costs the same and needs a reference into the mapping.
 
 use crate::counters::free_in;
-use crate::error::{DiskError, is_full};
-use crate::files::Files;
-use rustix::fs::{Advice, fadvise};
-use std::fs::{self, File, OpenOptions};
+use crate::error::DiskError;
+use crate::files::{self, Files, advise};
+use rustix::fs::Advice;
+use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
@@ -48,18 +48,14 @@ impl Segments {
 
     /// The existing segments, in the order of their numbers. Removes unfinished ones.
     pub(crate) fn list(&self) -> Result<Vec<SegmentNo>, DiskError> {
-        let read = || DiskError::io("read", &self.folder);
         let mut numbers = Vec::new();
-        for entry in fs::read_dir(&self.folder).map_err(read())? {
-            let path = entry.map_err(read())?.path();
+        for path in files::list(&self.folder)? {
             let extension = path.extension().and_then(|name| name.to_str());
             let stem = path.file_stem().and_then(|name| name.to_str());
             let number = stem.and_then(|stem| stem.parse().ok());
             match (extension, number) {
                 (Some("seg"), Some(number)) => numbers.push(SegmentNo::new(number)),
-                (Some("new"), Some(_)) => {
-                    self.files.remove(&path)?;
-                }
+                (Some("new"), Some(_)) => self.files.remove(&path)?,
                 (Some(_) | None, _) => {}
             }
         }
@@ -89,7 +85,7 @@ impl Segments {
 
     fn fill(&self, path: &Path, bytes: u64) -> Result<File, DiskError> {
         let file = self.files.create(path)?;
-        calm(&file).map_err(DiskError::io("advised", path))?;
+        calm(&file, path)?;
         let page = u64::try_from(PAGE.len()).unwrap_or(u64::MAX);
         for at in (0..bytes).step_by(PAGE.len()) {
             self.files.write((&file, path), at, &PAGE)?;
@@ -103,9 +99,8 @@ impl Segments {
 
     pub(crate) fn open(&self, number: SegmentNo) -> Result<File, DiskError> {
         let path = self.path(number);
-        let opened = OpenOptions::new().read(true).write(true).open(&path);
-        let file = opened.map_err(DiskError::io("opened", &path))?;
-        calm(&file).map_err(DiskError::io("advised", &path))?;
+        let file = files::open(&path)?;
+        calm(&file, &path)?;
         Ok(file)
     }
 
@@ -123,8 +118,7 @@ impl Segments {
         let path = self.path(number);
         let file = self.open(number)?;
         file.sync_data().map_err(DiskError::io("synced", &path))?;
-        let forgotten = fadvise(&file, 0, None, Advice::DontNeed).map_err(io::Error::from);
-        forgotten.map_err(DiskError::io("advised", &path))?;
+        advise((&file, &path), Advice::DontNeed)?;
         self.read(number, &file, 0, self.len(number)?)
     }
 
@@ -161,14 +155,14 @@ impl Segments {
 
 /// Switches off read-ahead, which would leave large folios in the page cache, as large writes of
 /// zeros would.
-fn calm(file: &File) -> io::Result<()> {
-    Ok(fadvise(file, 0, None, Advice::Random)?)
+fn calm(file: &File, path: &Path) -> Result<(), DiskError> {
+    advise((file, path), Advice::Random)
 }
 
 fn full(path: &Path, bytes: u64, error: DiskError) -> DiskError {
-    let path = path.to_owned();
+    let (path, is_full) = (path.to_owned(), error.is_full());
     match error {
-        DiskError::Io { error, .. } if is_full(&error) => DiskError::Full { path, bytes, error },
+        DiskError::Io { error, .. } if is_full => DiskError::Full { path, bytes, error },
         other => other,
     }
 }

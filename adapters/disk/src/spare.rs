@@ -16,7 +16,7 @@ use std::fs::File;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, sync_channel};
+use std::sync::mpsc::{Receiver, TryRecvError, sync_channel};
 use std::thread;
 use std::time::{Duration, Instant};
 use tenure_core::ids::SegmentNo;
@@ -192,17 +192,15 @@ impl Spares {
     fn begin(&mut self) {
         assert!(self.making.is_none(), "one segment is created at a time");
         let (tell, made) = sync_channel(1);
-        let worker = Worker {
-            segments: self.segments.clone(),
-            number: self.next,
-            bytes: self.sizes.of(self.next),
-            tell,
-        };
+        let (segments, number, bytes) =
+            (self.segments.clone(), self.next, self.sizes.of(self.next));
+        // The receiver is gone when the server stops.
+        let work = move || drop(tell.send(make(&segments, number, bytes)));
         let path = self.segments.path(self.next);
-        let begun = thread::Builder::new()
+        match thread::Builder::new()
             .name("log-spare".to_owned())
-            .spawn(move || worker.work());
-        match begun {
+            .spawn(work)
+        {
             Ok(_detached) => self.making = Some(made),
             Err(error) => {
                 let error = DiskError::io("started for", &path)(error);
@@ -210,6 +208,14 @@ impl Spares {
             }
         }
     }
+}
+
+fn make(segments: &Segments, number: SegmentNo, bytes: u64) -> Made {
+    if !segments.may_hold(bytes) {
+        return Err((no_room(segments.path(number), bytes), Cost::Nothing));
+    }
+    let made = segments.make(number, bytes);
+    made.map_err(|error| (error, Cost::Zeros))
 }
 
 fn gone() -> (DiskError, Cost) {
@@ -221,25 +227,4 @@ fn gone() -> (DiskError, Cost) {
 fn no_room(path: PathBuf, bytes: u64) -> DiskError {
     let error = io::ErrorKind::StorageFull.into();
     DiskError::Full { path, bytes, error }
-}
-
-struct Worker {
-    segments: Segments,
-    number: SegmentNo,
-    bytes: u64,
-    tell: SyncSender<Made>,
-}
-
-impl Worker {
-    fn work(self) {
-        let made = if self.segments.may_hold(self.bytes) {
-            let made = self.segments.make(self.number, self.bytes);
-            made.map_err(|error| (error, Cost::Zeros))
-        } else {
-            let error = no_room(self.segments.path(self.number), self.bytes);
-            Err((error, Cost::Nothing))
-        };
-        // The receiver is gone when the server stops.
-        drop(self.tell.send(made));
-    }
 }

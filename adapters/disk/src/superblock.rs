@@ -1,14 +1,14 @@
 //! The file of the superblock.
 
 use crate::error::DiskError;
-use crate::files::Files;
-use std::fs::{File, OpenOptions};
+use crate::files::{self, Files};
+use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_core::wal::superblock::{
-    COPIES, COPY_BYTES, COPY_STRIDE, Durable, FILE_BYTES, Pending, SuperblockError, open,
+    COPIES, COPY_BYTES, COPY_STRIDE, Durable, FILE_BYTES, Pending, open,
 };
 
 /// The file with the four copies of the superblock.
@@ -34,22 +34,18 @@ impl SuperblockFile {
     }
 
     pub(crate) fn open(path: &Path, files: Files) -> Result<Self, DiskError> {
-        let opened = OpenOptions::new().read(true).write(true).open(path);
-        Ok(Self {
-            file: opened.map_err(DiskError::io("opened", path))?,
-            path: path.to_owned(),
-            files,
-        })
+        let (file, path) = (files::open(path)?, path.to_owned());
+        Ok(Self { file, path, files })
     }
 
     /// Reads the copies. Returns the superblock that must be written before the server sends
-    /// anything. `since_1970` is the time of this start.
-    pub(crate) fn read(
-        &self,
-        since_1970: Duration,
-    ) -> Result<Result<Pending, SuperblockError>, DiskError> {
+    /// anything. `since_1970` is the time of this start, and errors name `dir`.
+    pub(crate) fn read(&self, dir: &Path, since_1970: Duration) -> Result<Pending, DiskError> {
         let mut copies: [Vec<u8>; COPIES] = Default::default();
-        for (copy, at) in copies.iter_mut().zip((0..).step_by(step())) {
+        for (copy, at) in copies
+            .iter_mut()
+            .zip((0..).map(|index| index * COPY_STRIDE))
+        {
             let mut bytes = vec![0; COPY_BYTES];
             match self.file.read_exact_at(&mut bytes, at) {
                 Ok(()) => *copy = bytes,
@@ -58,8 +54,8 @@ impl SuperblockFile {
                 Err(error) => return Err(DiskError::io("read", &self.path)(error)),
             }
         }
-        let copies = [&*copies[0], &*copies[1], &*copies[2], &*copies[3]];
-        Ok(open(copies, since_1970))
+        let opened = open(copies.each_ref().map(Vec::as_slice), since_1970);
+        opened.map_err(|error| DiskError::Superblock(dir.to_owned(), error))
     }
 
     /// Writes a change to one copy after the other, and syncs each before the next.
@@ -71,10 +67,6 @@ impl SuperblockFile {
         }
         Ok(pending.done())
     }
-}
-
-fn step() -> usize {
-    usize::try_from(COPY_STRIDE).unwrap_or(usize::MAX)
 }
 
 #[cfg(test)]

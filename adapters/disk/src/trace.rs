@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 use std::path::PathBuf;
-use std::sync::mpsc::SyncSender;
 
 /// An operation on a file.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -53,12 +52,4 @@ pub enum Trace {
         /// The folder.
         path: PathBuf,
     },
-}
-
-/// Reports an operation to the test, if there is one.
-pub(crate) fn trace(to: &Option<SyncSender<Trace>>, what: impl FnOnce() -> Trace) {
-    if let Some(to) = to {
-        // The disk goes on when the test has stopped listening.
-        drop(to.send(what()));
-    }
 }

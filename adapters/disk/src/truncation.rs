@@ -23,20 +23,14 @@ pub struct Truncation {
 
 impl Truncation {
     /// Changes the superblock first, since it must never name a segment that is gone. Returns the
-    /// segments that may then be removed, each with its folder.
-    pub(crate) fn run(&mut self) -> Result<Vec<(PathBuf, PathBuf)>, DiskError> {
-        let Some(before) = self.superblock.take() else {
-            return Err(DiskError::Failed);
-        };
+    /// segments that may then be removed.
+    pub(crate) fn run(&mut self) -> Result<Vec<PathBuf>, DiskError> {
+        let before = self.superblock.take().ok_or(DiskError::Failed)?;
         let old = before.superblock().first_segment;
-        let after = self
-            .file
-            .write(before.truncate(self.first, self.snapshot))?;
-        self.superblock = Some(after);
-        let folder = self.segments.folder();
+        let pending = before.truncate(self.first, self.snapshot);
+        self.superblock = Some(self.file.write(pending)?);
         let gone = (old.get()..self.first.get()).map(SegmentNo::new);
-        let paths = gone.map(|number| (folder.to_owned(), self.segments.path(number)));
-        Ok(paths.collect())
+        Ok(gone.map(|number| self.segments.path(number)).collect())
     }
 }
 

@@ -47,12 +47,8 @@ fn main() -> ExitCode {
 /// Opens the disk. Also returns the first slot without an entry.
 fn open(dir: &Path) -> Result<(Disk, Slot), DiskError> {
     if !Disk::is_formatted(dir) {
-        Disk::format(
-            dir,
-            OWNER.identity(Incarnation::new(1)),
-            bytes::Bytes::new(),
-            &Options::default(),
-        )?;
+        let identity = OWNER.identity(Incarnation::new(1));
+        Disk::format(dir, identity, bytes::Bytes::new(), &Options::default())?;
     }
     let began = Instant::now();
     let (mut disk, recovered) = Disk::open(dir, OWNER, Options::default())?;
@@ -65,15 +61,12 @@ fn open(dir: &Path) -> Result<(Disk, Slot), DiskError> {
 
 fn record(slot: Slot) -> Record {
     let command = bytes::Bytes::from(vec![0x61; 256]);
+    let time = ClusterTime::from_nanos(slot.get());
     Record::Accepted {
         ballot: BALLOT,
         base: Slot::new(0),
         slot,
-        entry: Entry::new(
-            EntryKind::Batch,
-            ClusterTime::from_nanos(slot.get()),
-            &[command],
-        ),
+        entry: Entry::new(EntryKind::Batch, time, &[command]),
     }
 }
 
