@@ -67,23 +67,16 @@ impl Connections {
             leaves: false,
         };
         let caller = self.open.get_mut(&tag.conn);
-        caller.is_some_and(|caller| {
-            let before = caller.waiting.insert(tag.request, waiting);
-            before.is_none()
-        })
+        caller.is_some_and(|caller| caller.waiting.insert(tag.request, waiting).is_none())
     }
 
-    /// Forgets the request `tag`. Returns the time at which it came, if it was open.
-    pub(crate) fn gone(&mut self, tag: Tag) -> Option<HostTime> {
+    /// Forgets the request `tag`: at once, or after one more reply if the caller `returns`. The
+    /// result is the time at which the request came, if it was open.
+    pub(crate) fn gone(&mut self, tag: Tag, returns: bool) -> Option<HostTime> {
         let caller = self.open.get_mut(&tag.conn)?;
-        let waiting = caller.waiting.remove(&tag.request)?;
-        Some(waiting.since)
-    }
-
-    /// Lets the caller of `tag` leave after one more reply. Returns the time at which the request
-    /// came, if it was open.
-    pub(crate) fn leaves(&mut self, tag: Tag) -> Option<HostTime> {
-        let caller = self.open.get_mut(&tag.conn)?;
+        if !returns {
+            return Some(caller.waiting.remove(&tag.request)?.since);
+        }
         let waiting = caller.waiting.get_mut(&tag.request)?;
         waiting.leaves = true;
         Some(waiting.since)
@@ -128,10 +121,7 @@ impl Connections {
     /// Whether a caller waits for an answer that may come soon. Requests in a wait queue do not
     /// count.
     pub(crate) fn are_owed(&self) -> bool {
-        let mut waiting = self
-            .open
-            .values()
-            .flat_map(|caller| caller.waiting.values());
+        let mut waiting = self.open.values().flat_map(|it| it.waiting.values());
         waiting.any(|waiting| !waiting.may_take_long)
     }
 

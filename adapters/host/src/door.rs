@@ -2,7 +2,6 @@
 
 use crate::host::HostError;
 use crate::metrics::Refused;
-use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tenure_core::ids::{Boot, NodeId, Slot, Tag};
@@ -84,19 +83,6 @@ pub struct Age {
     pub older: usize,
 }
 
-impl fmt::Debug for FromCaller {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Open(conn, _) => write!(f, "Open({conn})"),
-            Self::Request(tag, request) => write!(f, "Request({tag:?}, {request:?})"),
-            Self::Gone { tag, .. } => write!(f, "Gone({tag:?})"),
-            Self::Close(conn) => write!(f, "Close({conn})"),
-            Self::Secrets(..) => f.write_str("Secrets"),
-            Self::Age(than, _) => write!(f, "Age({than:?})"),
-        }
-    }
-}
-
 /// The receiving end of a [`NodeSender`], for the host.
 pub struct Inbox {
     pub(crate) peers: mpsc::Receiver<FromPeer>,
@@ -155,14 +141,16 @@ impl NodeSender {
 
     /// Asks the host to stop.
     pub async fn stop(&self) {
-        if self.tell(FromPeer::Stop).await.is_err() {
-            tracing::debug!("the node has already stopped");
-        }
+        self.end(FromPeer::Stop).await;
     }
 
     /// Asks the host to stop, because this server can't serve.
     pub async fn fail(&self, why: HostError) {
-        if self.tell(FromPeer::Fail(why)).await.is_err() {
+        self.end(FromPeer::Fail(why)).await;
+    }
+
+    async fn end(&self, how: FromPeer) {
+        if self.tell(how).await.is_err() {
             tracing::debug!("the node has already stopped");
         }
     }
@@ -175,12 +163,9 @@ impl NodeSender {
     /// The server is stopping.
     pub async fn open(&self, replies: Box<dyn Replies>) -> Result<Conn, Stopped> {
         let id = self.conns.fetch_add(1, Ordering::Relaxed);
-        let open = FromCaller::Open(id, replies);
-        self.callers.send(open).await.map_err(|_| Stopped)?;
-        Ok(Conn {
-            id,
-            callers: self.callers.clone(),
-        })
+        self.ask(FromCaller::Open(id, replies)).await?;
+        let callers = self.callers.clone();
+        Ok(Conn { id, callers })
     }
 
     /// Computes tokens from these secrets, from the next request on. API keys are accepted if they
@@ -190,8 +175,7 @@ impl NodeSender {
     ///
     /// The server is stopping.
     pub async fn rotate(&self, secrets: Secrets, authorities: Vec<String>) -> Result<(), Stopped> {
-        let secrets = FromCaller::Secrets(secrets, authorities);
-        self.callers.send(secrets).await.map_err(|_| Stopped)
+        self.ask(FromCaller::Secrets(secrets, authorities)).await
     }
 
     /// Counts the grants and sessions that began at or before a moment. Without one the result
@@ -202,9 +186,12 @@ impl NodeSender {
     /// The server is stopping.
     pub async fn age(&self, than: Option<Moment>) -> Result<Age, Stopped> {
         let (tell, told) = oneshot::channel();
-        let asked = self.callers.send(FromCaller::Age(than, tell)).await;
-        asked.map_err(|_| Stopped)?;
+        self.ask(FromCaller::Age(than, tell)).await?;
         told.await.map_err(|_| Stopped)
+    }
+
+    async fn ask(&self, what: FromCaller) -> Result<(), Stopped> {
+        self.callers.send(what).await.map_err(|_| Stopped)
     }
 
     async fn tell(&self, what: FromPeer) -> Result<(), Stopped> {

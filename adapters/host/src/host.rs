@@ -19,7 +19,7 @@ use tenure_core::node::{Node, View};
 use tenure_core::replica::record::Record;
 use tenure_core::time::HostTime;
 use tenure_rt::clock::Alarm;
-use tenure_rt::sync::{oneshot, watch};
+use tenure_rt::sync::{mpsc, oneshot, watch};
 use tenure_rt::{clock, select, yield_now};
 
 use api_keys::ApiKeys;
@@ -170,11 +170,7 @@ pub struct Host<N, L: Log, P> {
 impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
     /// A host that runs `node` with `log`.
     pub fn new(node: N, log: L, peers: P, inbox: Inbox, options: Options) -> Self {
-        let Metrics {
-            node: metrics,
-            requests,
-            syncs,
-        } = options.metrics;
+        let metrics = options.metrics;
         Self {
             me: options.me,
             node,
@@ -182,9 +178,9 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
             log,
             peers,
             inbox,
-            callers: Connections::new(requests),
-            syncer: Syncer::new(options.sync, syncs),
-            metrics,
+            callers: Connections::new(metrics.requests),
+            syncer: Syncer::new(options.sync, metrics.syncs),
+            metrics: metrics.node,
             audit: Audit::default(),
             api_keys: ApiKeys::default(),
             publisher: None,
@@ -321,7 +317,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
                 Output::Configured { config } => self.configured(*config),
                 Output::Event(note) => {
                     self.metrics.note(&note);
-                    self.note(&note);
+                    self.note(note);
                 }
                 Output::Halt { reason } => self.halt(reason)?,
             }
@@ -375,19 +371,13 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
     }
 
     fn take_told(&mut self) {
-        let peers = &mut self.inbox.peers;
-        while self.from_peers.len() < PEER_BATCH
-            && let Ok(told) = peers.try_recv()
-        {
-            self.from_peers.push(told);
-        }
-        let callers = &mut self.inbox.callers;
-        while self.from_callers.len() < CALLER_BATCH
-            && let Ok(told) = callers.try_recv()
-        {
-            self.from_callers.push(told);
-        }
-        self.metrics.heard.set(as_gauge(peers.len()));
+        fill(&mut self.from_peers, &mut self.inbox.peers, PEER_BATCH);
+        fill(
+            &mut self.from_callers,
+            &mut self.inbox.callers,
+            CALLER_BATCH,
+        );
+        self.metrics.heard.set(as_gauge(self.inbox.peers.len()));
         for told in self.from_peers.drain(..) {
             match told {
                 FromPeer::Said(from, boot, message) => {
@@ -432,12 +422,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
                     }
                 }
                 FromCaller::Gone { tag, returns } => {
-                    let asked = if returns {
-                        self.callers.leaves(tag)
-                    } else {
-                        self.callers.gone(tag)
-                    };
-                    if let Some(asked) = asked {
+                    if let Some(asked) = self.callers.gone(tag, returns) {
                         part(&mut self.inputs, asked, Input::Gone { tag, returns });
                     }
                 }
@@ -479,21 +464,15 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
         let wakes = [self.node.wake_at(), trailing, self.leaving];
         let wake_at = wakes.into_iter().flatten().min();
         let wake_at = wake_at.unwrap_or(HostTime::MAX);
-        let Self {
-            syncer,
-            snapshots,
-            inbox,
-            ..
-        } = self;
         select! { biased;
-            () = syncer.ended() => {}
-            event = snapshots.ended() => self.event = Some(event),
-            told = inbox.peers.recv() => match told {
+            () = self.syncer.ended() => {}
+            event = self.snapshots.ended() => self.event = Some(event),
+            told = self.inbox.peers.recv() => match told {
                 Some(told) => self.from_peers.push(told),
                 // All doors were dropped, so no further input can arrive.
                 None => self.stopping = true,
             },
-            told = inbox.callers.recv() => self.from_callers.extend(told),
+            told = self.inbox.callers.recv() => self.from_callers.extend(told),
             () = self.alarm.ring(wake_at) => {}
         }
     }
@@ -508,6 +487,12 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
         let leaves = |until| is_done || clock::now() >= until;
         halted || self.leaving.is_some_and(leaves)
     }
+}
+
+/// Adds the events that are ready to `batch`, until it has `most`.
+fn fill<T>(batch: &mut Vec<T>, queue: &mut mpsc::Receiver<T>, most: usize) {
+    let room = most.saturating_sub(batch.len());
+    batch.extend(std::iter::from_fn(|| queue.try_recv().ok()).take(room));
 }
 
 const fn disk(doing: &'static str) -> impl FnOnce(io::Error) -> HostError {

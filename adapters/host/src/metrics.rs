@@ -6,13 +6,14 @@
 //! Labels have few values, which are known at the start or named by the configuration. Locks and
 //! holders are labels only for the ten locks for which most claims wait.
 
-use prometheus::core::Collector;
+use prometheus::core::{Collector, Desc};
+use prometheus::proto::MetricFamily;
 use prometheus::{
     Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts,
     Registry,
 };
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::Arc;
 use tenure_core::machine::answer::Answer;
 use tenure_core::node::View;
 use tenure_core::node::input::{Ask, Space};
@@ -39,7 +40,8 @@ const SHORT: &[f64] = &[
 const LONG: &[f64] = &[
     0.01, 0.1, 1.0, 5.0, 15.0, 60.0, 300.0, 1800.0, 7200.0, 86_400.0,
 ];
-const VALID: &str = "each metric has a valid name, and one that no other has";
+/// Why making and registering a metric cannot fail.
+pub const VALID: &str = "each metric has a valid name, and one that no other has";
 
 /// The metrics that a host updates.
 #[derive(Debug)]
@@ -84,14 +86,17 @@ pub(crate) struct OfNode {
     grants: IntGauge,
     tickets: IntGauge,
     sessions: IntGauge,
-    changes: Changes,
+    changes: IntCounter,
+    /// The machine's count of changes at the last look. It begins anew after the machine was restored
+    /// from a snapshot, but the metric never decreases.
+    changes_seen: u64,
     /// In the order of [`View::queued`].
     queues: [IntGauge; 4],
     /// Messages of peers that wait for the node.
     pub(crate) heard: IntGauge,
     /// The time from a proposal of this leader to its decision.
     decisions: Histogram,
-    contention: Contention,
+    contention: Arc<Contention>,
     disk_full: IntGauge,
     pub(crate) api_key_end: IntGauge,
     elections: IntCounter,
@@ -105,18 +110,11 @@ impl OfNode {
     fn new(registry: &Registry) -> Self {
         let gauge = |name, help| shown(registry, IntGauge::new(name, help));
         let counter = |name, help| shown(registry, IntCounter::new(name, help));
-        let queues = Opts::new(
-            "tenure_queue_length",
-            "Entries in the queues of this server.",
-        );
-        let queues = shown(registry, IntGaugeVec::new(queues, &["queue"]));
-        let faults = Opts::new("tenure_faults_total", "Serious faults, by kind.");
-        let faults = shown(registry, IntCounterVec::new(faults, &["kind"]));
-        let decisions = HistogramOpts::new(
-            "tenure_log_decision_duration_seconds",
-            "Time from the proposal of an entry by this leader until a majority stored it.",
-        );
-        let decisions = Histogram::with_opts(decisions.buckets(SHORT.to_vec()));
+        let help = "Entries in the queues of this server.";
+        let queues = IntGaugeVec::new(Opts::new("tenure_queue_length", help), &["queue"]);
+        let queues = shown(registry, queues);
+        let help = "Serious faults, by kind.";
+        let faults = counters(registry, "tenure_faults_total", help, "kind");
         Self {
             records: counter("tenure_log_records_total", "Records written to the log."),
             leads: gauge("tenure_is_leader", "Whether this server leads."),
@@ -140,18 +138,20 @@ impl OfNode {
             grants: gauge("tenure_grants", "Current grants."),
             tickets: gauge("tenure_tickets", "Waiting claims."),
             sessions: gauge("tenure_sessions", "Open sessions."),
-            changes: Changes {
-                counted: counter(
-                    "tenure_lock_changes_total",
-                    "Changes of locks: a claim waits, is granted, ends.",
-                ),
-                seen: AtomicU64::new(0),
-            },
+            changes: counter(
+                "tenure_lock_changes_total",
+                "Changes of locks: a claim waits, is granted, ends.",
+            ),
+            changes_seen: 0,
             queues: ["log", "line", "reads", "watches"]
                 .map(|queue| queues.with_label_values(&[queue])),
             heard: queues.with_label_values(&["peers"]),
-            decisions: shown(registry, decisions),
-            contention: shown(registry, Contention::new()),
+            decisions: durations(
+                registry,
+                "tenure_log_decision_duration_seconds",
+                "Time from the proposal of an entry by this leader until a majority stored it.",
+            ),
+            contention: Contention::new(registry),
             disk_full: gauge(
                 "tenure_disk_full",
                 "Whether this server refuses new work because its disk is full.",
@@ -174,7 +174,7 @@ impl OfNode {
         }
     }
 
-    pub(crate) fn see(&self, view: &View<'_>, now: HostTime) {
+    pub(crate) fn see(&mut self, view: &View<'_>, now: HostTime) {
         self.contention.see(view, now);
         self.leads.set(i64::from(view.role == "leader"));
         self.knows_leader.set(i64::from(view.leader.is_some()));
@@ -185,7 +185,10 @@ impl OfNode {
         self.grants.set(as_gauge(view.machine.grants_len()));
         self.tickets.set(as_gauge(view.machine.tickets_len()));
         self.sessions.set(as_gauge(view.machine.sessions_len()));
-        self.changes.see(view.machine.noted());
+        let count = view.machine.noted();
+        let before = std::mem::replace(&mut self.changes_seen, count);
+        self.changes
+            .inc_by(count.checked_sub(before).unwrap_or(count));
         for (gauge, length) in self.queues.iter().zip(view.queued) {
             gauge.set(as_gauge(length));
         }
@@ -223,21 +226,6 @@ impl OfNode {
     }
 }
 
-/// Counts the changes of locks. The machine's count begins anew after it was restored from a
-/// snapshot, but the metric never decreases.
-#[derive(Debug)]
-struct Changes {
-    counted: IntCounter,
-    seen: AtomicU64,
-}
-
-impl Changes {
-    fn see(&self, now: u64) {
-        let before = self.seen.swap(now, Ordering::Relaxed);
-        self.counted.inc_by(now.checked_sub(before).unwrap_or(now));
-    }
-}
-
 /// The metrics of requests and their results, for all protocols together.
 #[derive(Debug)]
 pub(crate) struct Requests {
@@ -267,8 +255,8 @@ impl Requests {
         let durations = durations.buckets(SHORT.to_vec());
         let durations = shown(registry, HistogramVec::new(durations, &["operation"]));
         let of = |operation| durations.with_label_values(&[operation]);
-        let refusals = Opts::new("tenure_refusals_total", "Refused requests, by code.");
-        let refusals = shown(registry, IntCounterVec::new(refusals, &["code"]));
+        let help = "Refused requests, by code.";
+        let refusals = counters(registry, "tenure_refusals_total", help, "code");
         let refusals = codes::ALL.iter().map(|code| {
             let counter = refusals.with_label_values(&[code.name]);
             (code.number, counter)
@@ -356,6 +344,48 @@ pub fn shown<M: Collector + Clone + 'static>(registry: &Registry, new: prometheu
     let registered = registry.register(Box::new(metric.clone()));
     registered.expect(VALID);
     metric
+}
+
+/// Registers counters with one label.
+fn counters(registry: &Registry, name: &str, help: &str, label: &str) -> IntCounterVec {
+    shown(
+        registry,
+        IntCounterVec::new(Opts::new(name, help), &[label]),
+    )
+}
+
+/// Registers a histogram of short durations.
+fn durations(registry: &Registry, name: &str, help: &str) -> Histogram {
+    let options = HistogramOpts::new(name, help).buckets(SHORT.to_vec());
+    shown(registry, Histogram::with_opts(options))
+}
+
+/// Registers new metrics whose values `measure` sets for each scrape.
+///
+/// # Panics
+///
+/// `registry` has one of them already.
+pub fn shown_fresh(
+    registry: &Registry,
+    metrics: Vec<Box<dyn Collector>>,
+    measure: impl Fn() + Send + Sync + 'static,
+) {
+    let registered = registry.register(Box::new(Fresh(metrics, measure)));
+    registered.expect(VALID);
+}
+
+/// Metrics, and the function that sets them before a scrape.
+struct Fresh<F>(Vec<Box<dyn Collector>>, F);
+
+impl<F: Fn() + Send + Sync> Collector for Fresh<F> {
+    fn desc(&self) -> Vec<&Desc> {
+        self.0.iter().flat_map(|metric| metric.desc()).collect()
+    }
+
+    fn collect(&self) -> Vec<MetricFamily> {
+        self.1();
+        self.0.iter().flat_map(|metric| metric.collect()).collect()
+    }
 }
 
 /// Converts a number for a gauge, and limits it to the largest value.

@@ -1,7 +1,8 @@
 //! Limits how often a line of the log is written.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use tenure_core::time::HostTime;
+use tenure_rt::lock;
 
 /// Lines that are written in one second.
 const TOLD_A_SECOND: u32 = 10;
@@ -20,7 +21,7 @@ struct Second {
 impl Seldom {
     /// How many were left out since the last line; none if this one is to be, too.
     pub fn tell(&self, now: HostTime) -> Option<u64> {
-        let mut second = self.lock();
+        let mut second = lock(&self.0);
         let number = number_of(now);
         if second.number != number {
             (second.number, second.told) = (number, 0);
@@ -35,15 +36,11 @@ impl Seldom {
 
     /// How many were left out, once their second is over: for a log in which no other line may follow.
     pub fn rest(&self, now: HostTime) -> u64 {
-        let mut second = self.lock();
+        let mut second = lock(&self.0);
         match second.number == number_of(now) {
             true => 0,
             false => std::mem::take(&mut second.untold),
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Second> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

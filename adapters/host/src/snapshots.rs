@@ -5,7 +5,9 @@
 
 use crate::log::{Keeper, Kept};
 use bytes::Bytes;
+use std::collections::VecDeque;
 use std::io;
+use std::mem::{Discriminant, discriminant};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{SyncSender, sync_channel};
@@ -36,11 +38,10 @@ pub(crate) enum Job<T> {
 pub(crate) enum Event<T> {
     Stored(Slot, u32),
     Kept(SnapshotId, Kept),
-    GivenUp,
     Loaded(SnapshotId, u32, io::Result<Option<Bytes>>),
     Truncated(T),
-    Tidied,
-    Retired,
+    /// A job without a result has ended.
+    Done,
     Failed(&'static str, io::Error),
 }
 
@@ -48,52 +49,21 @@ pub(crate) enum Event<T> {
 pub(crate) struct Snapshots<T> {
     jobs: Option<SyncSender<Job<T>>>,
     events: mpsc::Receiver<Event<T>>,
-    open: Open,
+    /// The kinds of the jobs under way. The thread ends them in this order.
+    open: VecDeque<Discriminant<Job<T>>>,
     stopping: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
-/// The jobs under way, by kind. Each kind has its own limit, so that none of them fills the queue.
-#[derive(Clone, Copy, Debug, Default)]
-struct Open {
-    chunks: usize,
-    ends: usize,
-    given_up: usize,
-    loads: usize,
-    truncations: usize,
-    tidying: usize,
-    retired: usize,
-}
-
-impl Open {
-    const fn of<T>(&mut self, job: &Job<T>) -> (&mut usize, usize) {
-        match job {
-            Job::Chunk(..) => (&mut self.chunks, SNAPSHOT_CHUNKS_OPEN),
-            Job::Done(..) => (&mut self.ends, 1),
-            Job::GiveUp => (&mut self.given_up, 1),
-            Job::Load(..) => (&mut self.loads, LOADS_MAX),
-            Job::Truncate(_) => (&mut self.truncations, 1),
-            Job::Tidy => (&mut self.tidying, 1),
-            Job::Retire(_) => (&mut self.retired, 1),
+impl<T> Job<T> {
+    /// How many jobs of this kind may be under way. Each kind has its own limit, so that none of them
+    /// fills the queue.
+    const fn limit(&self) -> usize {
+        match self {
+            Self::Chunk(..) => SNAPSHOT_CHUNKS_OPEN,
+            Self::Load(..) => LOADS_MAX,
+            Self::Done(..) | Self::GiveUp | Self::Truncate(_) | Self::Tidy | Self::Retire(_) => 1,
         }
-    }
-
-    const fn ended<T>(&mut self, event: &Event<T>) {
-        match event {
-            Event::Stored(..) => self.chunks -= 1,
-            Event::Kept(..) => self.ends -= 1,
-            Event::GivenUp => self.given_up -= 1,
-            Event::Loaded(..) => self.loads -= 1,
-            Event::Truncated(_) => self.truncations -= 1,
-            Event::Tidied => self.tidying -= 1,
-            Event::Retired => self.retired -= 1,
-            Event::Failed(..) => {}
-        }
-    }
-
-    const fn is_nothing(self) -> bool {
-        let files = self.chunks + self.ends + self.loads + self.truncations + self.tidying;
-        files + self.given_up + self.retired == 0
     }
 }
 
@@ -103,7 +73,7 @@ impl<T: Send + 'static> Snapshots<T> {
         Self {
             jobs: None,
             events: mpsc::channel(JOBS_MAX).1,
-            open: Open::default(),
+            open: VecDeque::with_capacity(JOBS_MAX),
             stopping: Arc::default(),
             thread: None,
         }
@@ -135,8 +105,8 @@ impl<T: Send + 'static> Snapshots<T> {
     }
 
     /// Whether no job is under way, so that the next one begins at once.
-    pub(crate) const fn is_idle(&self) -> bool {
-        self.open.is_nothing()
+    pub(crate) fn is_idle(&self) -> bool {
+        self.open.is_empty()
     }
 
     /// Passes a job to the thread. Returns false if there is no thread, or if too many jobs of this
@@ -145,11 +115,11 @@ impl<T: Send + 'static> Snapshots<T> {
         let Some(jobs) = &self.jobs else {
             return false;
         };
-        let (open, max) = self.open.of(&job);
-        if *open >= max {
+        let kind = discriminant(&job);
+        if self.open.iter().filter(|open| **open == kind).count() >= job.limit() {
             return false;
         }
-        *open += 1;
+        self.open.push_back(kind);
         // The queue has room for all jobs that may be under way, so this fails only if the thread
         // is gone.
         jobs.try_send(job).is_ok()
@@ -174,7 +144,7 @@ impl<T: Send + 'static> Snapshots<T> {
     }
 
     fn note(&mut self, event: Event<T>) -> Event<T> {
-        self.open.ended(&event);
+        self.open.pop_front();
         event
     }
 }
@@ -199,33 +169,29 @@ impl<T> Drop for Snapshots<T> {
 }
 
 fn run<K: Keeper>(keeper: &mut K, job: Job<K::Truncation>) -> Event<K::Truncation> {
-    let failed = |doing| move |error| Event::Failed(doing, error);
-    match job {
+    let (doing, event) = match job {
         Job::Chunk(slot, index, bytes, received) => {
             if let Some(received) = received {
                 keeper.receive(received);
             }
-            keeper
-                .chunk(slot, index, &bytes)
-                .map_or_else(failed("written"), |()| Event::Stored(slot, index))
+            let written = keeper.chunk(slot, index, &bytes);
+            ("written", written.map(|()| Event::Stored(slot, index)))
         }
-        Job::Done(id, chunks, keep) => keeper
-            .done(id, chunks, &keep)
-            .map_or_else(failed("made durable"), |kept| Event::Kept(id, kept)),
-        Job::GiveUp => keeper
-            .give_up()
-            .map_or_else(failed("given up"), |()| Event::GivenUp),
-        Job::Load(id, index) => Event::Loaded(id, index, keeper.load(id, index)),
-        Job::Truncate(mut truncation) => match keeper.truncate(&mut truncation) {
-            Ok(()) => Event::Truncated(truncation),
-            Err(error) => Event::Failed("truncated", error),
-        },
-        Job::Tidy => keeper
-            .tidy()
-            .map_or_else(failed("truncated"), |()| Event::Tidied),
+        Job::Done(id, chunks, keep) => {
+            let kept = keeper.done(id, chunks, &keep);
+            ("made durable", kept.map(|kept| Event::Kept(id, kept)))
+        }
+        Job::GiveUp => ("given up", keeper.give_up().map(|()| Event::Done)),
+        Job::Load(id, index) => return Event::Loaded(id, index, keeper.load(id, index)),
+        Job::Truncate(mut truncation) => {
+            let done = keeper.truncate(&mut truncation);
+            ("truncated", done.map(|()| Event::Truncated(truncation)))
+        }
+        Job::Tidy => ("truncated", keeper.tidy().map(|()| Event::Done)),
         Job::Retire(machine) => {
             drop(machine);
-            Event::Retired
+            return Event::Done;
         }
-    }
+    };
+    event.unwrap_or_else(|error| Event::Failed(doing, error))
 }

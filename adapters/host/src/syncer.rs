@@ -11,7 +11,7 @@ use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
 use std::sync::mpsc;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 use tenure_core::ids::RecordNo;
 use tenure_rt::clock;
@@ -37,14 +37,8 @@ const FAST: Duration = Duration::from_micros(140);
 const RECENT: usize = 128;
 
 type Outcome = io::Result<Duration>;
-
-/// The state of a group after [`Syncer::begin`].
-pub(crate) enum Begun {
-    /// The group is durable.
-    Done,
-    /// The sync is under way, and [`Syncer::take_done`] returns its result.
-    InFlight,
-}
+type Syncing = Pin<Box<dyn Future<Output = Outcome> + Send>>;
+type Job<G> = (G, oneshot::Sender<Outcome>);
 
 /// Syncs one group at a time.
 pub(crate) struct Syncer<G> {
@@ -52,15 +46,11 @@ pub(crate) struct Syncer<G> {
     recent: Recent,
     /// The metrics for the duration of syncs.
     measured: Syncs,
-    thread: Option<mpsc::SyncSender<(G, oneshot::Sender<Outcome>)>>,
-    in_flight: Option<InFlight>,
+    thread: Option<mpsc::SyncSender<Job<G>>>,
+    /// The sync that is under way, with the last record of its group.
+    in_flight: Option<(Syncing, Option<RecordNo>)>,
     /// The result of the last sync, until it is taken.
     done: Option<io::Result<Option<RecordNo>>>,
-}
-
-struct InFlight {
-    through: Option<RecordNo>,
-    outcome: Pin<Box<dyn Future<Output = Outcome> + Send>>,
 }
 
 impl<G: Group> Syncer<G> {
@@ -79,25 +69,29 @@ impl<G: Group> Syncer<G> {
         self.in_flight.is_none() && self.done.is_none()
     }
 
-    /// Begins to sync `group`, whose last record is `through`.
-    pub(crate) fn begin(&mut self, group: G, through: Option<RecordNo>) -> io::Result<Begun> {
+    /// Begins to sync `group`, whose last record is `through`. Returns that record if it is durable
+    /// at once. Otherwise [`Syncer::take_done`] has the result later.
+    pub(crate) fn begin(
+        &mut self,
+        group: G,
+        through: Option<RecordNo>,
+    ) -> io::Result<Option<RecordNo>> {
         assert!(self.is_idle(), "one group is synced at a time");
-        let outcome: Pin<Box<dyn Future<Output = Outcome> + Send>> =
-            if let Some(pace) = group.pace() {
-                Box::pin(async move {
-                    clock::sleep(pace).await;
-                    timed(group)
-                })
-            } else if self.mode == SyncMode::Inline
-                || self.mode == SyncMode::Adaptive && !self.recent.is_slow()
-            {
+        let syncing: Syncing = match (group.pace(), self.mode, self.recent.is_slow()) {
+            (Some(pace), ..) => Box::pin(async move {
+                clock::sleep(pace).await;
+                timed(group)
+            }),
+            (None, SyncMode::Inline, _) | (None, SyncMode::Adaptive, false) => {
                 self.note(timed(group)?);
-                return Ok(Begun::Done);
-            } else {
+                return Ok(through);
+            }
+            (None, SyncMode::Thread, _) | (None, SyncMode::Adaptive, true) => {
                 self.hand_over(group)?
-            };
-        self.in_flight = Some(InFlight { through, outcome });
-        Ok(Begun::InFlight)
+            }
+        };
+        self.in_flight = Some((syncing, through));
+        Ok(None)
     }
 
     /// Waits until [`Syncer::take_done`] has a result. Never returns if no sync is under way.
@@ -118,13 +112,10 @@ impl<G: Group> Syncer<G> {
         if self.done.is_some() {
             return Poll::Ready(());
         }
-        let Some(in_flight) = &mut self.in_flight else {
+        let Some((syncing, through)) = &mut self.in_flight else {
             return Poll::Pending;
         };
-        let Poll::Ready(outcome) = in_flight.outcome.as_mut().poll(context) else {
-            return Poll::Pending;
-        };
-        let through = in_flight.through;
+        let (outcome, through) = (ready!(syncing.as_mut().poll(context)), *through);
         self.in_flight = None;
         self.done = Some(outcome.map(|took| {
             self.note(took);
@@ -138,7 +129,7 @@ impl<G: Group> Syncer<G> {
         self.measured.observe(took);
     }
 
-    fn hand_over(&mut self, group: G) -> io::Result<Pin<Box<dyn Future<Output = Outcome> + Send>>> {
+    fn hand_over(&mut self, group: G) -> io::Result<Syncing> {
         let thread = match &self.thread {
             Some(thread) => thread,
             None => self.thread.insert(start_thread()?),
@@ -157,8 +148,6 @@ fn timed<G: Group>(group: G) -> Outcome {
     group.sync()?;
     Ok(clock::now().since(begin))
 }
-
-type Job<G> = (G, oneshot::Sender<Outcome>);
 
 fn start_thread<G: Group>() -> io::Result<mpsc::SyncSender<Job<G>>> {
     let (hand, jobs) = mpsc::sync_channel::<Job<G>>(1);

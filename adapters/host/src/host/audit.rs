@@ -71,69 +71,41 @@ fn tell_rest(untold: u64) {
 fn line(audited: &Audited) {
     let from = audited.from.map(display);
     let request = (audited.trace != TraceId::default()).then(|| display(audited.trace));
-    let (about, what) = match &audited.finding {
-        Finding::Refused(forbidden) => (About::of(forbidden), format!("refused: {forbidden}")),
-        Finding::Waived(forbidden) if forbidden.user == "anonymous" => {
-            let what = "allowed without an API key, which a port with TLS requires";
-            (About::of(forbidden), what.to_owned())
+    let (user, verb, lock, zone) = match &audited.finding {
+        Finding::Refused(it) | Finding::Waived(it) => {
+            (Some(&it.user), Some(&it.verb), lock_of(it), Some(&it.zone))
         }
-        Finding::Waived(forbidden) => {
-            let what = format!("allowed, but refused once rights are on: {forbidden}");
-            (About::of(forbidden), what)
-        }
-        Finding::Unknown(why) => (About::default(), format!("refused: {why}")),
+        Finding::Unknown(_) => (None, None, None, None),
         Finding::Allowed {
             user,
             verb,
             lock,
             zone,
-        } => {
-            let about = About {
-                user: Some(user),
-                verb: Some(verb.name()),
-                lock: lock.as_ref().map(Key::to_string),
-                zone: Some(zone),
-            };
-            (about, "allowed".to_owned())
+        } => (Some(user), Some(verb), lock.as_ref(), Some(zone)),
+    };
+    let (verb, lock) = (verb.map(|verb| verb.name()), lock.map(Key::to_string));
+    let what = match &audited.finding {
+        Finding::Refused(forbidden) => format!("refused: {forbidden}"),
+        Finding::Waived(forbidden) if forbidden.user == "anonymous" => {
+            "allowed without an API key, which a port with TLS requires".to_owned()
+        }
+        Finding::Waived(why) => format!("allowed, but refused once rights are on: {why}"),
+        Finding::Unknown(why) => format!("refused: {why}"),
+        Finding::Allowed { .. } => {
+            return tracing::info!(target: "audit", user, from, verb, lock, zone, request, "allowed");
         }
     };
-    let About {
-        user,
-        verb,
-        lock,
-        zone,
-    } = about;
-    if matches!(audited.finding, Finding::Allowed { .. }) {
-        tracing::info!(target: "audit", user, from, verb, lock, zone, request, "{what}");
-    } else {
-        tracing::warn!(target: "audit", user, from, verb, lock, zone, request, "{what}");
-    }
+    tracing::warn!(target: "audit", user, from, verb, lock, zone, request, "{what}");
 }
 
-/// The fields of a line that say which user wanted what.
-#[derive(Default)]
-struct About<'a> {
-    user: Option<&'a str>,
-    verb: Option<&'a str>,
-    lock: Option<String>,
-    zone: Option<&'a str>,
-}
-
-impl<'a> About<'a> {
-    fn of(forbidden: &'a Forbidden) -> Self {
-        let lock = match &forbidden.wish {
-            DeniedTarget::Lock(key) => Some(key.to_string()),
-            DeniedTarget::AnyLock
-            | DeniedTarget::OtherLock
-            | DeniedTarget::Cluster
-            | DeniedTarget::LetIn => None,
-        };
-        Self {
-            user: Some(&forbidden.user),
-            verb: Some(forbidden.verb.name()),
-            lock,
-            zone: Some(&forbidden.zone),
-        }
+/// The lock that a refused request names.
+const fn lock_of(forbidden: &Forbidden) -> Option<&Key> {
+    match &forbidden.wish {
+        DeniedTarget::Lock(key) => Some(key),
+        DeniedTarget::AnyLock
+        | DeniedTarget::OtherLock
+        | DeniedTarget::Cluster
+        | DeniedTarget::LetIn => None,
     }
 }
 
@@ -142,21 +114,14 @@ fn changed(shared: &Shared, past: &AppliedChange) {
     let may = |right: &Right| {
         let zone = right.zone.and_then(|zone| shared.zones().get(&zone));
         let zone = zone.map_or("all zones", |zone| &zone.name);
-        format!(
-            "{} {} in {zone}",
-            right.verb.name(),
-            locks_text(&right.locks)
-        )
+        let (verb, locks) = (right.verb.name(), locks_text(&right.locks));
+        format!("{verb} {locks} in {zone}")
     };
     let what = match &past.change {
-        Change::ApiKey {
-            user, right: None, ..
-        } => format!("{user} has a new API key"),
-        Change::ApiKey {
-            user,
-            right: Some(right),
-            ..
-        } => format!("{user} has a new API key, and may {}", may(right)),
+        Change::ApiKey { user, right, .. } => match right {
+            None => format!("{user} has a new API key"),
+            Some(right) => format!("{user} has a new API key, and may {}", may(right)),
+        },
         Change::Allow(rule) => format!("{} may {}", rule.user, may(&rule.right)),
         Change::Disallow(rule) => format!("{} may no longer {}", rule.user, may(&rule.right)),
         Change::RemoveUser(user) => format!("{user} was removed"),

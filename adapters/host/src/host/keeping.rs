@@ -73,7 +73,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
                     self.truncating = false;
                     self.snapshots.begin(Job::Tidy);
                 }
-                Event::GivenUp | Event::Tidied | Event::Retired => {}
+                Event::Done => {}
                 Event::Failed(doing, error) => return Err(disk(doing)(error)),
             }
             self.change_superblock()?;

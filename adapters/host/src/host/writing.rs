@@ -4,7 +4,6 @@ use super::{Host, HostError, Steps, disk};
 use crate::log::{Appended, Log};
 use crate::peers::Peers;
 use crate::snapshots::Job;
-use crate::syncer::Begun;
 use tenure_core::ids::RecordNo;
 use tenure_core::limits::TRAILING_SEAL_AFTER;
 use tenure_core::node::input::Input;
@@ -77,10 +76,8 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
 
     pub(super) fn sync_group(&mut self, through: Option<RecordNo>) -> Result<(), HostError> {
         let group = self.log.seal().map_err(disk("written"))?;
-        let begun = self.syncer.begin(group, through);
-        match (begun.map_err(disk("synced"))?, through) {
-            (Begun::Done, Some(through)) => self.inputs.push(Input::Durable { through }),
-            (Begun::Done, None) | (Begun::InFlight, _) => {}
+        if let Some(through) = self.syncer.begin(group, through).map_err(disk("synced"))? {
+            self.inputs.push(Input::Durable { through });
         }
         Ok(())
     }

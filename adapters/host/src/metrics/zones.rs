@@ -4,10 +4,8 @@
 //! leader that proposed an entry counts it. So each grant is counted once in the cluster, and not
 //! again when a server reads its log after a start.
 
-use super::{LONG, VALID, shown};
-use prometheus::{
-    Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, Opts, Registry,
-};
+use super::{LONG, VALID, counters, shown};
+use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, Registry};
 use std::collections::BTreeMap;
 use tenure_core::config::Shared;
 use tenure_core::ids::ZoneId;
@@ -44,11 +42,8 @@ impl Zones {
         };
         let nowhere =
             || Histogram::with_opts(HistogramOpts::new("nowhere", "Not exported.")).expect(VALID);
-        let ended = Opts::new(
-            "tenure_grants_ended_total",
-            "Ended grants, by how they ended.",
-        );
-        let ended = shown(registry, IntCounterVec::new(ended, &["how"]));
+        let help = "Ended grants, by how they ended.";
+        let ended = counters(registry, "tenure_grants_ended_total", help, "how");
         let ended = |what: What| ended.with_label_values(&[what.name()]);
         Self {
             waits: histogram(
