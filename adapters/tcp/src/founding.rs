@@ -8,7 +8,7 @@ use bytes::BytesMut;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenure_core::bootstrap::{
     Bootstrap, BootstrapMessage, Founders, Obstacle, Record, Stage, Step,
@@ -16,11 +16,11 @@ use tenure_core::bootstrap::{
 use tenure_core::config::Config;
 use tenure_core::ids::{Incarnation, NodeId};
 use tenure_core::time::HostTime;
-use tenure_core::wire::peer::{self, Body, HelloRefusal};
-use tenure_rt::net::{Dialer, Incoming, Listener, Stream};
+use tenure_core::wire::peer::HelloRefusal;
+use tenure_rt::net::{Dialer, Incoming, Listener};
 use tenure_rt::sync::{Notify, watch};
 use tenure_rt::tls::is_foreign;
-use tenure_rt::{clock, select, spawn};
+use tenure_rt::{clock, lock, select, spawn};
 
 /// The pause before all servers are asked again. While none has news, it doubles up to
 /// `BACKOFF_MAX`.
@@ -115,10 +115,6 @@ struct Shared {
     news: Notify,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Shared {
     /// Asks all members, round by round, until all agree.
     async fn seek(
@@ -180,7 +176,8 @@ impl Shared {
                     });
                 }
                 Ok(Err(LinkError::Unwelcome { refusal, .. })) => {
-                    round.refusals.insert(node, why_refused(&refusal));
+                    let why = format!("the server at that address refuses this one: {refusal}");
+                    round.refusals.insert(node, why);
                 }
                 Ok(Err(LinkError::Io(error))) if is_foreign(&error) => {
                     round.refusals.insert(node, error.to_string());
@@ -223,7 +220,7 @@ impl Shared {
                     founding.hear(&question);
                     founding.word(question.node)
                 };
-                say(&mut stream, ours).await?;
+                link::say_founding(&mut stream, ours).await?;
                 if self.is_news(question) {
                     self.news.notify_one();
                 }
@@ -243,18 +240,13 @@ impl Shared {
     }
 }
 
-async fn say(stream: &mut Stream, word: BootstrapMessage) -> Result<(), LinkError> {
-    let header = peer::founding_header(&word);
-    link::say(stream, &header, &Body::Founding(word)).await
-}
-
 async fn ask(
     dialer: Dialer,
     address: String,
     question: BootstrapMessage,
 ) -> Result<BootstrapMessage, LinkError> {
     let mut stream = link::dial(&dialer, &address).await?;
-    say(&mut stream, question).await?;
+    link::say_founding(&mut stream, question).await?;
     let mut input = BytesMut::new();
     match link::hear_first(&mut stream, &mut input).await? {
         First::Founding(word) => Ok(word),
@@ -307,8 +299,4 @@ fn whom(
     };
     let all: Vec<String> = obstacles.iter().map(one).collect();
     format!("waiting for {}", all.join("; "))
-}
-
-fn why_refused(refusal: &HelloRefusal) -> String {
-    format!("the server at that address refuses this one: {refusal}")
 }

@@ -4,6 +4,7 @@ use bytes::{Bytes, BytesMut};
 use std::io;
 use std::time::Duration;
 use tenure_core::bootstrap::BootstrapMessage;
+use tenure_core::replica::message::Message;
 use tenure_core::wire::peer::{self, Body, Encoded, Frame, FrameError, Header, HelloRefusal};
 use tenure_rt::clock;
 use tenure_rt::duplex::ReadEnd;
@@ -58,29 +59,18 @@ pub(crate) enum LinkError {
 /// The frame is copied to its own memory. Its entries stay in the node's window, and would
 /// otherwise keep the whole read buffer alive.
 fn take_frame(buffer: &mut BytesMut) -> Result<Option<Frame>, FrameError> {
-    let Some(len) = peer::frame_bytes(buffer)? else {
+    let Some(len) = peer::frame_bytes(buffer)?.filter(|len| buffer.len() >= *len) else {
         return Ok(None);
     };
-    if buffer.len() < len {
-        return Ok(None);
-    }
     let frame = Bytes::from(buffer.split_to(len).to_vec());
     peer::parse(&frame).map(Some)
 }
 
-fn put(encoded: &Encoded, out: &mut BytesMut) {
+/// Adds a frame to the output.
+pub(crate) fn put(encoded: &Encoded, out: &mut BytesMut) {
     for chunk in encoded.chunks() {
         out.extend_from_slice(chunk);
     }
-}
-
-/// Adds a message to the output.
-pub(crate) fn put_message(
-    header: &Header,
-    message: &tenure_core::replica::message::Message,
-    out: &mut BytesMut,
-) {
-    put(&peer::encode_message(header, message), out);
 }
 
 /// Sends one of the first frames of a connection.
@@ -93,6 +83,14 @@ pub(crate) async fn say(
     put(&peer::encode(header, body), &mut output);
     let said = clock::timeout(HELLO_PATIENCE, stream.write_all(&mut output));
     Ok(said.await.ok_or(LinkError::Silent)??)
+}
+
+/// Sends a question or an answer of a server that founds a cluster.
+pub(crate) async fn say_founding(
+    stream: &mut Stream,
+    word: BootstrapMessage,
+) -> Result<(), LinkError> {
+    say(stream, &peer::founding_header(&word), &Body::Founding(word)).await
 }
 
 /// Connects to a peer. The name is resolved each time, because its addresses may change.
@@ -133,40 +131,24 @@ pub(crate) async fn hear_first(
     }
 }
 
-/// Receives the frames after the hellos.
-pub(crate) struct Frames {
-    hearer: ReadEnd,
-    input: BytesMut,
-    hello: peer::Hello,
-}
-
-impl Frames {
-    pub(crate) const fn new(hearer: ReadEnd, input: BytesMut, hello: peer::Hello) -> Self {
-        Self {
-            hearer,
-            input,
-            hello,
+/// Receives the next message after the peer's `hello`. The data after it remains in `input`.
+pub(crate) async fn hear_message(
+    hearer: &mut ReadEnd,
+    input: &mut BytesMut,
+    hello: &peer::Hello,
+) -> Result<Message, LinkError> {
+    loop {
+        if let Some(Frame { header: by, body }) = take_frame(input)? {
+            hello.check(&by)?;
+            return match body {
+                Body::Message(message) => Ok(message),
+                Body::Refused(refusal) => Err(LinkError::Unwelcome { by, refusal }),
+                Body::Hello(_) | Body::Founding(_) => Err(LinkError::Order),
+            };
         }
-    }
-
-    /// The next message.
-    pub(crate) async fn next(
-        &mut self,
-    ) -> Result<tenure_core::replica::message::Message, LinkError> {
-        loop {
-            if let Some(frame) = take_frame(&mut self.input)? {
-                self.hello.check(&frame.header)?;
-                let by = frame.header;
-                return match frame.body {
-                    Body::Message(message) => Ok(message),
-                    Body::Refused(refusal) => Err(LinkError::Unwelcome { by, refusal }),
-                    Body::Hello(_) | Body::Founding(_) => Err(LinkError::Order),
-                };
-            }
-            let read = clock::timeout(SILENCE_MAX, self.hearer.read(&mut self.input));
-            if read.await.ok_or(LinkError::Silent)?? == 0 {
-                return Err(LinkError::Closed);
-            }
+        let read = clock::timeout(SILENCE_MAX, hearer.read(input));
+        if read.await.ok_or(LinkError::Silent)?? == 0 {
+            return Err(LinkError::Closed);
         }
     }
 }

@@ -3,24 +3,25 @@
 //! if none has come for a while: it may have been removed, and must learn that. The connections
 //! follow the members of the shared configuration.
 
-use crate::link::{self, First, Frames, LinkError};
+use crate::link::{self, First, LinkError};
 use crate::unidentified::UnidentifiedConnections;
 use bytes::BytesMut;
 use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tenure_core::bootstrap::BootstrapMessage;
 use tenure_core::config::Config;
-use tenure_core::ids::{Boot, Incarnation, NodeId};
+use tenure_core::ids::{Incarnation, NodeId};
 use tenure_core::replica::message::Message;
 use tenure_core::wire::peer::{self, Body, Header, Hello, HelloRefusal, PeerHandshake};
 use tenure_host::metrics::Refusal;
 use tenure_host::{NodeSender, Peers, Published};
-use tenure_rt::duplex::{self, Limits, WriteEnd};
+use tenure_rt::duplex::{self, Limits, ReadEnd, WriteEnd};
 use tenure_rt::net::{Dialer, Incoming, Listener, Stream};
 use tenure_rt::tls::{PeerIdentity, User};
-use tenure_rt::{clock, select, spawn};
+use tenure_rt::{clock, lock, select, spawn};
 
 mod contacts;
 mod refusals;
@@ -188,13 +189,10 @@ impl Peers for Mesh {
         let Some(link) = links.get(&to) else {
             return;
         };
-        let header = &link.header;
         // A message that does not fit is dropped, as a network would do. The core repeats every
         // message that matters.
-        let said = link
-            .speaker
-            .say(|out| link::put_message(header, message, out));
-        if said && !self.touched.contains(&to) {
+        let put = |out: &mut _| link::put(&peer::encode_message(&link.header, message), out);
+        if link.speaker.say(put) && !self.touched.contains(&to) {
             self.touched.push(to);
         }
     }
@@ -207,10 +205,6 @@ impl Peers for Mesh {
             }
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Shared {
@@ -330,17 +324,15 @@ impl Shared {
             let answer = admission.handshake.answer_founder(word);
             (answer, admission.handshake.header())
         };
-        let said = match &answer {
+        match answer {
             Ok(ours) => {
-                let header = peer::founding_header(ours);
-                link::say(stream, &header, &Body::Founding(ours.clone())).await
+                let said = link::say_founding(stream, ours).await;
+                said.err().unwrap_or(LinkError::Closed)
             }
-            Err(refusal) => link::say(stream, &ours, &Body::Refused(*refusal)).await,
-        };
-        match (said, answer) {
-            (Err(error), _) => error,
-            (Ok(()), Err(refusal)) => LinkError::Refused(refusal),
-            (Ok(()), Ok(_)) => LinkError::Closed,
+            Err(refusal) => {
+                let said = link::say(stream, &ours, &Body::Refused(refusal)).await;
+                said.err().unwrap_or(LinkError::Refused(refusal))
+            }
         }
     }
 
@@ -362,7 +354,16 @@ impl Shared {
                 lock(&self.dialed).remove(&peer);
                 return;
             };
-            let (stood, ended) = self.dial_once(peer, &address).await;
+            let ended = match self.greet_called(peer, &address).await {
+                Ok(met) => {
+                    backoff = BACKOFF_MIN;
+                    self.run(met).await
+                }
+                Err(ended) => {
+                    turn += 1;
+                    ended
+                }
+            };
             if matches!(ended, LinkError::Stopped(_)) {
                 return;
             }
@@ -372,21 +373,8 @@ impl Shared {
                 // may look newer to it.
                 self.unwelcome(peer, forked).await;
             }
-            if stood {
-                backoff = BACKOFF_MIN;
-            } else {
-                turn += 1;
-            }
             clock::sleep(backoff).await;
             backoff = (backoff * 2).min(BACKOFF_MAX);
-        }
-    }
-
-    /// Connects, and keeps the connection until it ends. Returns whether it was established at all.
-    async fn dial_once(self: &Arc<Self>, peer: NodeId, address: &str) -> (bool, LinkError) {
-        match self.greet_called(peer, address).await {
-            Ok(met) => (true, self.run(met).await),
-            Err(ended) => (false, ended),
         }
     }
 
@@ -442,16 +430,16 @@ impl Shared {
     async fn run(&self, met: Met) -> LinkError {
         let (hello, caller) = (met.hello, met.stream.caller().clone());
         let peer = hello.node;
-        let (speaker, hearer) = duplex::split(met.stream, LIMITS);
+        let (speaker, mut hearer) = duplex::split(met.stream, LIMITS);
         let generation = self.link_up(peer, met.header, speaker);
-        let mut frames = Frames::new(hearer, met.input, hello);
-        let ended = match self.sender.link(peer, true).await {
-            Ok(()) => select! { biased;
-                ended = self.hear(peer, hello.boot, &mut frames) => ended,
-                () = self.loses_proof(peer, &caller) => LinkError::Unproved,
-            },
-            Err(stopped) => stopped.into(),
+        let heard = async {
+            self.sender.link(peer, true).await?;
+            select! { biased;
+                heard = self.hear(hello, &mut hearer, met.input) => heard,
+                () = self.loses_proof(peer, &caller) => Err(LinkError::Unproved),
+            }
         };
+        let Err(ended) = heard.await;
         if self.link_down(peer, generation)
             && let Err(stopped) = self.sender.link(peer, false).await
         {
@@ -474,18 +462,18 @@ impl Shared {
         clock::sleep(UNPROVED_PAUSE * (place(peer) + place(config.me()))).await;
     }
 
-    async fn hear(&self, peer: NodeId, boot: Boot, frames: &mut Frames) -> LinkError {
+    async fn hear(
+        &self,
+        hello: Hello,
+        hearer: &mut ReadEnd,
+        mut input: BytesMut,
+    ) -> Result<Infallible, LinkError> {
+        let peer = hello.node;
         tracing::info!(%peer, "connected");
         lock(&self.refusals).forget(peer);
         loop {
-            match frames.next().await {
-                Ok(message) => {
-                    if let Err(stopped) = self.sender.said(peer, boot, message).await {
-                        return stopped.into();
-                    }
-                }
-                Err(ended) => return ended,
-            }
+            let message = link::hear_message(hearer, &mut input, &hello).await?;
+            self.sender.said(peer, hello.boot, message).await?;
         }
     }
 
@@ -508,9 +496,7 @@ impl Shared {
     /// Removes a connection. Returns false if there is a newer one.
     fn link_down(&self, peer: NodeId, generation: u64) -> bool {
         let mut links = lock(&self.links);
-        let is_newest = links
-            .get(&peer)
-            .is_some_and(|link| link.generation == generation);
+        let is_newest = links.get(&peer).map(|link| link.generation) == Some(generation);
         if is_newest {
             links.remove(&peer);
         }

@@ -5,7 +5,7 @@ use bytes::BytesMut;
 use std::convert::Infallible;
 use std::io;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tenure_core::config::Principal;
 use tenure_core::machine::command::Client;
@@ -20,7 +20,7 @@ use tenure_rt::duplex::{self, Limits, ReadEnd, WriteEnd};
 use tenure_rt::net::{Incoming, Listener};
 use tenure_rt::sync::watch;
 use tenure_rt::tls::{PeerIdentity, User};
-use tenure_rt::{clock, select, spawn};
+use tenure_rt::{clock, lock, select, spawn};
 
 /// Limits for answers that a client has not read. Above `deaf_above_bytes` the server reads no more
 /// requests until the client reads. A client that reaches `output_bytes_max` has thousands of open
@@ -119,7 +119,7 @@ struct Shared {
 
 impl Shared {
     fn edge(&self) -> MutexGuard<'_, ServerConnection> {
-        self.edge.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.edge)
     }
 
     fn reply(&self, request: u64, reply: &Reply) {
@@ -171,11 +171,8 @@ async fn connection(
     let ended = read((&shared, &caller), &mut hearer, (from, &conn), patience).await;
     conn.close().await;
     if matches!(ended, Err(Ended::Stream(_))) {
-        let last_word = drain(&mut hearer);
-        if clock::timeout(LAST_WORD_PATIENCE, last_word)
-            .await
-            .is_none()
-        {
+        let drained = clock::timeout(LAST_WORD_PATIENCE, drain(&mut hearer));
+        if drained.await.is_none() {
             tracing::debug!("a client that sent invalid data did not close its connection");
         }
     }

@@ -88,17 +88,9 @@ impl Refusals {
         let removed = refusing.iter().find(is_removed);
         let (_, why) = removed.or_else(|| refusing.last())?;
         let reason = format!("{} members refuse server {me}: {why}", refusing.len());
-        Some(match why {
-            HelloRefusal::Removed { .. } => HostError::Removed(reason),
-            HelloRefusal::Version { .. }
-            | HelloRefusal::Cluster { .. }
-            | HelloRefusal::UnknownMember { .. }
-            | HelloRefusal::NotMe { .. }
-            | HelloRefusal::Incarnation { .. }
-            | HelloRefusal::OldBoot { .. }
-            | HelloRefusal::Forked { .. }
-            | HelloRefusal::NotApproved { .. }
-            | HelloRefusal::Stands { .. } => HostError::Failed(reason),
+        Some(match removed {
+            Some(_) => HostError::Removed(reason),
+            None => HostError::Failed(reason),
         })
     }
 }
@@ -112,10 +104,8 @@ impl Shared {
         address: impl std::fmt::Display,
         ended: &LinkError,
     ) {
-        let name = peer.map_or_else(
-            || "an unknown server".to_owned(),
-            |peer| format!("server {peer}"),
-        );
+        let name = peer.map(|peer| format!("server {peer}"));
+        let name = name.as_deref().unwrap_or("an unknown server");
         match ended {
             LinkError::Refused(refusal) | LinkError::Unwelcome { refusal, .. } => {
                 let is_news =
