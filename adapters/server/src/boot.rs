@@ -12,13 +12,8 @@ use tenure_core::wal::superblock::Superblock;
 use tenure_disk::{Disk, DiskError, Keeper, Opening, Options, Owner};
 use tenure_rt::clock;
 
-/// An open data directory.
-pub(crate) struct Opened {
-    pub(crate) disk: Disk,
-    pub(crate) keeper: Keeper,
-    pub(crate) recovered: Recovered,
-    pub(crate) restored: Option<Restored>,
-}
+/// An open data directory, with the state that its log and its newest snapshot hold.
+type Opened = (Disk, Keeper, Recovered, Option<Restored>);
 
 /// Opens the data directory, which must belong to this owner.
 pub(crate) fn open(dir: &Path, owner: Owner, seed: Seed) -> Result<Opened, StartError> {
@@ -26,7 +21,7 @@ pub(crate) fn open(dir: &Path, owner: Owner, seed: Seed) -> Result<Opened, Start
         since_1970: clock::since_1970(),
         ..Options::default()
     };
-    let mut opening = Opening::begin(dir, owner, options).map_err(StartError::of_disk)?;
+    let mut opening = Opening::begin(dir, owner, options)?;
     let newest = opening.newest().map(tracing::field::display);
     tracing::info!(newest, "the data directory is being opened");
     let restored = opening.beside_log(|opening| {
@@ -34,17 +29,11 @@ pub(crate) fn open(dir: &Path, owner: Owner, seed: Seed) -> Result<Opened, Start
         if let Some(Restored { id, .. }) = &restored {
             tracing::info!(%id, "the newest snapshot is being restored");
         }
-        Ok(restored)
-    });
-    let restored = restored.map_err(StartError::of_disk)?;
-    let (disk, keeper, recovered) = opening.finish().map_err(StartError::of_disk)?;
+        Ok::<_, DiskError>(restored)
+    })?;
+    let (disk, keeper, recovered) = opening.finish()?;
     tracing::info!(decided = %recovered.decided, bytes = recovered.bytes, "the log is being checked");
-    Ok(Opened {
-        disk,
-        keeper,
-        recovered,
-        restored,
-    })
+    Ok((disk, keeper, recovered, restored))
 }
 
 fn restore(opening: &mut Opening, seed: Seed) -> Result<Option<Restored>, DiskError> {
@@ -53,13 +42,10 @@ fn restore(opening: &mut Opening, seed: Seed) -> Result<Option<Restored>, DiskEr
     };
     let restore = Restore::new(id, Limits::default(), seed);
     let mut restore = restore.in_form(form_of(opening.superblock()));
-    let chunks = opening.read_snapshot(|chunk| {
-        let read = restore.chunk(chunk);
-        read.map_err(|error| error.to_string())
-    })?;
-    let machine = restore
-        .finish()
-        .map_err(|error| opening.refuse(error.to_string()))?;
+    let take = |chunk: &[u8]| restore.chunk(chunk).map_err(|error| error.to_string());
+    let chunks = opening.read_snapshot(take)?;
+    let machine = restore.finish();
+    let machine = machine.map_err(|error| opening.refuse(error.to_string()))?;
     Ok(Some(Restored {
         id,
         chunks,

@@ -10,11 +10,11 @@ use crate::key::{self, KeyError};
 use crate::members_file;
 use crate::server::StartError;
 use crate::settings::{Origin, Settings, TokenKey};
+use std::io;
 use tenure_core::bootstrap::Bootstrap;
 use tenure_core::config::{Config, Member, Shared};
 use tenure_core::ids::{ClusterId, Incarnation, NodeId};
 use tenure_core::node::Secrets;
-use tenure_core::wal::Identity;
 use tenure_disk::{Disk, Lock, Options, Owner};
 use tenure_rt::net::{Dialer, Listener};
 use tenure_rt::select;
@@ -37,10 +37,10 @@ pub(crate) async fn owner(
     lobby: BootstrapListeners<'_>,
 ) -> Result<Owner, StartError> {
     let dir = &settings.data;
-    if let Some(owner) = Disk::owner(dir).map_err(StartError::of_disk)? {
+    if let Some(owner) = Disk::owner(dir)? {
         founding_file::remove(dir);
         return match &settings.origin {
-            Origin::Bootstrap(_) => Err(StartError::NotEmpty { data: dir.clone() }),
+            Origin::Bootstrap(_) => Err(StartError::NotEmpty(dir.clone())),
             Origin::Listed(config) | Origin::Dev(config) => Ok(Owner {
                 cluster: config.cluster(),
                 node: config.me(),
@@ -55,7 +55,7 @@ pub(crate) async fn owner(
         }
         // The server's disk may have been lost. Then no other server could say that the cluster
         // exists already.
-        Origin::Listed(_) => return Err(StartError::Alone { data: dir.clone() }),
+        Origin::Listed(_) => return Err(StartError::Alone(dir.clone())),
         Origin::Bootstrap(Some(config)) | Origin::Dev(config) => {
             (config.me(), config.shared().clone(), draw()?)
         }
@@ -74,20 +74,14 @@ pub(crate) async fn owner(
             members_file::save(dir, &joined.config);
             (joined.node, joined.genesis, draw()?)
         }
-        Origin::Remembered => return Err(StartError::Empty { data: dir.clone() }),
+        Origin::Remembered => return Err(StartError::Empty(dir.clone())),
     };
-    let identity = Identity {
-        cluster: genesis.cluster(),
-        node,
-        incarnation,
-    };
-    Disk::format(dir, identity, genesis.encode(), &Options::default())
-        .map_err(StartError::of_disk)?;
+    let cluster = genesis.cluster();
+    let owner = Owner { cluster, node };
+    let identity = owner.identity(incarnation);
+    Disk::format(dir, identity, genesis.encode(), &Options::default())?;
     founding_file::remove(dir);
-    Ok(Owner {
-        cluster: identity.cluster,
-        node,
-    })
+    Ok(owner)
 }
 
 /// The token key, if it exists before this server has data. An invited server gets it with the
@@ -109,9 +103,9 @@ async fn found_together(
     // Fail for a missing key before waiting for other servers.
     key::load(&settings.token_key)?;
     let dir = &settings.data;
-    std::fs::create_dir_all(dir).map_err(StartError::System)?;
-    let lock = Lock::take(dir).map_err(StartError::of_disk)?;
-    let kept = founding_file::load(dir).map_err(StartError::System)?;
+    std::fs::create_dir_all(dir)?;
+    let lock = Lock::take(dir)?;
+    let kept = founding_file::load(dir)?;
     let founding = Bootstrap::begin(config.clone(), kept, draw()?)?;
     let incarnation = founding.record().incarnation;
     let keep = |record: &_| founding_file::keep(dir, record);
@@ -121,24 +115,20 @@ async fn found_together(
     };
     // Store this before the data directory belongs to a cluster, because it decides later which
     // servers may connect.
-    let mut peers = members_file::PeersFile(dir.clone());
-    let kept = peers.keep(&founders.others(config.me()));
-    kept.map_err(StartError::System)?;
+    members_file::PeersFile(dir.clone()).keep(&founders.others(config.me()))?;
     drop(lock);
     Ok(incarnation)
 }
 
 /// Draws a random ID for a data directory.
-fn draw() -> Result<Incarnation, StartError> {
-    let drawn = getrandom::u64();
-    let drawn = drawn.map_err(|error| StartError::System(error.into()))?;
-    Ok(Incarnation::new(drawn))
+fn draw() -> io::Result<Incarnation> {
+    Ok(Incarnation::new(getrandom::u64()?))
 }
 
 /// A new cluster with a random ID, and with this server as its only member.
 fn found_alone(member: &Member) -> Result<(NodeId, Shared), StartError> {
     let mut cluster = [0; 16];
-    getrandom::fill(&mut cluster).map_err(|error| StartError::System(error.into()))?;
+    getrandom::fill(&mut cluster).map_err(io::Error::from)?;
     let node = NodeId::new(1);
     let member = Member {
         node,

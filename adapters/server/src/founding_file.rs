@@ -1,8 +1,8 @@
 //! The file `founding`, which exists in a data directory while its cluster is being founded. `core`
 //! defines its format.
 
-use std::fs::File;
-use std::io::{self, Write as _};
+use crate::files;
+use std::io;
 use std::path::Path;
 use tenure_core::bootstrap::Record;
 
@@ -16,36 +16,26 @@ const UNFINISHED: &str = "founding.new";
 /// The file exists but is damaged. It may have contained a promise of this server.
 pub(crate) fn load(dir: &Path) -> io::Result<Option<Record>> {
     let path = dir.join(NAME);
-    let named =
-        |error: &dyn std::fmt::Display| io::Error::other(format!("{}: {error}", path.display()));
-    match std::fs::read(&path) {
-        Ok(bytes) => Record::parse(&bytes)
-            .map(Some)
-            .map_err(|error| named(&error)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(named(&error)),
-    }
+    let load = || {
+        let record = files::read(&path)?.map(|bytes| Record::parse(&bytes));
+        record.transpose().map_err(io::Error::other)
+    };
+    load().map_err(|error| io::Error::other(format!("{}: {error}", path.display())))
 }
 
 /// Stores a record. It is durable when the function returns.
 pub(crate) fn keep(dir: &Path, record: &Record) -> io::Result<()> {
-    let unfinished = dir.join(UNFINISHED);
-    let mut file = File::create(&unfinished)?;
-    file.write_all(&record.encode())?;
-    file.sync_all()?;
-    std::fs::rename(unfinished, dir.join(NAME))?;
-    File::open(dir)?.sync_all()
+    files::replace(dir, NAME, &record.encode())
 }
 
 /// Removes the file once the data directory is formatted, since no other server asks for it any
 /// more. If it remained, it would only mislead a server whose other files were removed.
 pub(crate) fn remove(dir: &Path) {
     for name in [NAME, UNFINISHED] {
-        match std::fs::remove_file(dir.join(name)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                tracing::warn!(%error, "the file {name} can't be removed, which is only needed while a cluster is created");
-            }
-            Ok(()) | Err(_) => {}
+        if let Err(error) = std::fs::remove_file(dir.join(name))
+            && error.kind() != io::ErrorKind::NotFound
+        {
+            tracing::warn!(%error, "the file {name} can't be removed, which is only needed while a cluster is created");
         }
     }
 }

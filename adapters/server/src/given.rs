@@ -2,14 +2,13 @@
 //! keeps it up to date, or a tool such as cert-manager or spiffe-helper. The server reads it at
 //! intervals, because tools replace files in ways that file watchers miss.
 
-use prometheus::IntGauge;
-use prometheus::core::{Collector, Desc};
-use prometheus::proto::MetricFamily;
+use crate::files;
+use prometheus::{IntGauge, Registry};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tenure_host::metrics::as_gauge;
+use tenure_host::metrics::{VALID, as_gauge, shown_fresh};
 use tenure_rt::clock;
 use tenure_rt::tls::{Given, GivenError};
 
@@ -26,23 +25,11 @@ const REVOKED: &str = "crl.pem";
 #[derive(Debug, thiserror::Error)]
 pub enum GivenFileError {
     /// A file cannot be read.
-    #[error("{path}: {error}", path = path.display())]
-    Read {
-        /// The file.
-        path: PathBuf,
-        /// The error of the system.
-        error: io::Error,
-    },
-    /// The files have invalid content.
-    #[error("{files} in {folder}: {error}", folder = folder.display())]
-    Wrong {
-        /// The folder.
-        folder: PathBuf,
-        /// The names of the files.
-        files: String,
-        /// What is wrong with them.
-        error: GivenError,
-    },
+    #[error("{0}: {1}")]
+    Read(PathBuf, io::Error),
+    /// In this folder, the files with these names have invalid content.
+    #[error("{1} in {0}: {2}")]
+    Wrong(PathBuf, String, GivenError),
 }
 
 /// The folder, with the content of the files that are in use.
@@ -119,23 +106,16 @@ impl Folder {
 
     /// Reads a file. A missing file counts as empty.
     fn load(&self, name: &str) -> Result<Vec<u8>, GivenFileError> {
-        match std::fs::read(self.path.join(name)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(self.unread(name, error)),
-            read => Ok(read.unwrap_or_default()),
-        }
+        let read = files::read(&self.path.join(name)).map(Option::unwrap_or_default);
+        read.map_err(|error| self.unread(name, error))
     }
 
     fn unread(&self, name: &str, error: io::Error) -> GivenFileError {
-        let path = self.path.join(name);
-        GivenFileError::Read { path, error }
+        GivenFileError::Read(self.path.join(name), error)
     }
 
     fn wrong(&self, files: [&'static str; 2], error: GivenError) -> GivenFileError {
-        GivenFileError::Wrong {
-            folder: self.path.clone(),
-            files: files.join(" and "),
-            error,
-        }
+        GivenFileError::Wrong(self.path.clone(), files.join(" and "), error)
     }
 
     /// Checks the files at intervals, until the server stops.
@@ -143,10 +123,8 @@ impl Folder {
         loop {
             self.warn();
             clock::sleep(self.look_every).await;
-            let complaint = self
-                .look()
-                .err()
-                .map_or_else(String::new, |error| error.to_string());
+            let error = self.look().err();
+            let complaint = error.map_or_else(String::new, |error| error.to_string());
             if !complaint.is_empty() && complaint != self.complaint {
                 let until = self.served_until();
                 tracing::error!("{complaint}; the previous certificates stay in use{until}");
@@ -183,33 +161,13 @@ impl Folder {
     }
 }
 
-/// When the server's certificate expires, for Prometheus. 0 if there is none.
-#[derive(Clone)]
-pub(crate) struct Ends {
-    given: Given,
-    at: IntGauge,
-}
-
-impl Ends {
-    pub(crate) fn of(given: Given) -> prometheus::Result<Self> {
-        let at = IntGauge::new(
-            "tenure_certificate_end_seconds",
-            "Unix time at which the certificate in tls.crt ends; 0 without one.",
-        )?;
-        Ok(Self { given, at })
-    }
-}
-
-impl Collector for Ends {
-    fn desc(&self) -> Vec<&Desc> {
-        self.at.desc()
-    }
-
-    fn collect(&self) -> Vec<MetricFamily> {
-        let ends = self.given.ends().unwrap_or_default();
-        self.at.set(as_gauge(ends.as_secs()));
-        self.at.collect()
-    }
+/// Registers the metric that says when the server's certificate expires.
+pub(crate) fn show_end(registry: &Registry, given: Given) {
+    let help = "Unix time at which the certificate in tls.crt ends; 0 without one.";
+    let end = IntGauge::new("tenure_certificate_end_seconds", help).expect(VALID);
+    shown_fresh(registry, vec![Box::new(end.clone())], move || {
+        end.set(as_gauge(given.ends().unwrap_or_default().as_secs()));
+    });
 }
 
 #[cfg(test)]

@@ -4,8 +4,7 @@
 //! address, it gets the same number, as long as that member has no vote. An observer that forgets
 //! its data does no harm to locks.
 
-use crate::key;
-use crate::key::secret_in;
+use crate::key::{self, secret_in};
 use crate::security::{self, Security};
 use crate::settings::{Join, Proof};
 use serde_json::Value;
@@ -34,13 +33,8 @@ const BACKOFF_MAX: Duration = Duration::from_secs(2);
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
     /// The file with the secret cannot be read.
-    #[error("the token file {path}: {error}")]
-    Token {
-        /// The file.
-        path: PathBuf,
-        /// The error.
-        error: io::Error,
-    },
+    #[error("the token file {0}: {1}")]
+    Token(PathBuf, io::Error),
     /// The settings contain neither an invitation nor a number.
     #[error(
         "this server has no data yet: to join a cluster it needs a `token_file` with an invitation \
@@ -56,14 +50,11 @@ pub enum JoinError {
     /// The certificate for the connection cannot be created.
     #[error(transparent)]
     Certificate(#[from] IssueError),
-    /// The cluster has another token key, so each would refuse the tokens of the other.
+    /// The member at this address has another token key, so each would refuse the tokens of the other.
     #[error(
-        "the servers at {address} have another token key: copy the `token_key` file of one of them to this server"
+        "the servers at {0} have another token key: copy the `token_key` file of one of them to this server"
     )]
-    OtherKey {
-        /// The member with another key.
-        address: SocketAddr,
-    },
+    OtherKey(SocketAddr),
     /// The cluster refuses the server.
     #[error("{address} does not let this server join: {detail} ({code})")]
     Refused {
@@ -74,12 +65,9 @@ pub enum JoinError {
         /// The error in words.
         detail: String,
     },
-    /// No member answered in time.
-    #[error("no member of the cluster answers; the last error: {last}")]
-    NoAnswer {
-        /// The last error.
-        last: String,
-    },
+    /// No member answered in time. The text is the last error.
+    #[error("no member of the cluster answers; the last error: {0}")]
+    NoAnswer(String),
 }
 
 /// The cluster's answer to a server that joins.
@@ -120,37 +108,22 @@ pub(crate) async fn join(
     ];
     let ask = Ask {
         method: "POST",
-        path: "/v1/members:join",
         form: &form,
-        expect: None,
-        key: None,
-        traceparent: None,
-        api_key: None,
+        ..Ask::get("/v1/members:join")
     };
     let until = clock::now().plus(PATIENCE);
     let mut backoff = BACKOFF_MIN;
     loop {
-        let last = match ask_all(&dialer, how, &ask, key_id.as_deref()).await {
-            Ok(joined) if ours.is_none() && joined.token_key.is_none() => match joined.waits {
-                true => format!(
-                    "server {0} waits for approval: run tenure member approve {0}",
-                    joined.node
-                ),
-                false => return Err(JoinError::NoKey),
-            },
-            Ok(joined) => return Ok(joined),
-            Err(JoinError::NoAnswer { last }) => last,
-            Err(
-                error @ (JoinError::Token { .. }
-                | JoinError::Unproved
-                | JoinError::NoKey
-                | JoinError::Certificate(_)
-                | JoinError::OtherKey { .. }
-                | JoinError::Refused { .. }),
-            ) => return Err(error),
+        let last = match ask_all(&dialer, how, &ask, key_id.as_deref()).await? {
+            Ok(joined) if ours.is_some() || joined.token_key.is_some() => return Ok(joined),
+            Ok(Joined { waits: false, .. }) => return Err(JoinError::NoKey),
+            Ok(Joined { node, .. }) => {
+                format!("server {node} waits for approval: run tenure member approve {node}")
+            }
+            Err(last) => last,
         };
         if clock::now() >= until {
-            return Err(JoinError::NoAnswer { last });
+            return Err(JoinError::NoAnswer(last));
         }
         tracing::warn!("this server can't join yet, and tries again: {last}");
         clock::sleep(backoff).await;
@@ -180,19 +153,16 @@ pub fn invitation(path: &Path) -> Result<String, JoinError> {
         let invitation = Invitation::parse(&secret).ok_or_else(|| io::Error::other(what))?;
         Ok(invitation.digits().to_owned())
     });
-    secret.map_err(|error| JoinError::Token {
-        path: path.to_owned(),
-        error,
-    })
+    secret.map_err(|error| JoinError::Token(path.to_owned(), error))
 }
 
-/// Asks each address of each name once.
+/// Asks each address of each name once. The inner error is the last one, if all were temporary.
 async fn ask_all(
     dialer: &Dialer,
     how: &Join,
     ask: &Ask<'_>,
     key_id: Option<&str>,
-) -> Result<Joined, JoinError> {
+) -> Result<Result<Joined, String>, JoinError> {
     let mut last = String::new();
     for name in &how.addresses {
         let addresses = match resolve_all(name).await {
@@ -206,26 +176,26 @@ async fn ask_all(
             if let Some(ours) = key_id {
                 let theirs = key::id_at(dialer, address, name).await;
                 if theirs.is_some_and(|theirs| theirs != ours) {
-                    return Err(JoinError::OtherKey { address });
+                    return Err(JoinError::OtherKey(address));
                 }
             }
             let answer = ask_there(dialer, (address, name), ask);
             let answer = clock::timeout(ANSWER_PATIENCE, answer);
             last = match answer.await {
                 Some(Ok((200, body))) => match read(&body) {
-                    Some(joined) => return Ok(joined),
+                    Some(joined) => return Ok(Ok(joined)),
                     None => format!("{address}: invalid answer"),
                 },
                 Some(Ok((status, problem))) => refused(address, status, &problem)?,
                 Some(Err(error)) if is_foreign(&error) && key_id.is_some() => {
-                    return Err(JoinError::OtherKey { address });
+                    return Err(JoinError::OtherKey(address));
                 }
                 Some(Err(error)) => format!("{address}: {error}"),
                 None => format!("{address}: no answer in time"),
             };
         }
     }
-    Err(JoinError::NoAnswer { last })
+    Ok(Err(last))
 }
 
 /// Returns the text of an error if another member may answer differently, or if it is temporary.
@@ -250,13 +220,12 @@ fn read(body: &Value) -> Option<Joined> {
     let node = NodeId::new(body["id"].as_u64()?);
     let is_later = config.judge(genesis.mark()) == ConfigRelation::Behind;
     let is_one = config.cluster() == genesis.cluster() && config.member(node).is_some();
+    let token_key = body["token_key"].as_str();
     (is_later && is_one).then_some(Joined {
         node,
         genesis,
         config,
-        token_key: body["token_key"]
-            .as_str()
-            .and_then(|text| key::parse(text).ok()),
+        token_key: token_key.and_then(|text| key::parse(text).ok()),
         waits: body["waits"] == true,
     })
 }

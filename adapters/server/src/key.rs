@@ -17,6 +17,7 @@ use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, chown};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_core::node::{Second, Secrets};
+use tenure_core::token::from_hex;
 use tenure_core::values::{self, bare};
 use tenure_http::ask::{Ask, ask_there};
 use tenure_rt::clock;
@@ -34,22 +35,14 @@ const ACL_BYTES_MAX: usize = 64 << 10;
 #[derive(Debug, thiserror::Error)]
 pub enum KeyError {
     /// The file cannot be read or created.
-    #[error("token key {path}: {error}")]
-    Io {
-        /// The file.
-        path: PathBuf,
-        /// The error of the system.
-        error: io::Error,
-    },
+    #[error("token key {0}: {1}")]
+    Io(PathBuf, io::Error),
     /// The file is missing, although the cluster's servers share the key. Only an operator can know
     /// where the others have it.
     #[error(
-        "token key {path} does not exist: copy it from another server, or create it with `tenure token-key {path}`"
+        "token key {0} does not exist: copy it from another server, or create it with `tenure token-key {0}`"
     )]
-    Missing {
-        /// The file.
-        path: PathBuf,
-    },
+    Missing(PathBuf),
     /// The file has other content.
     #[error("token key {path}: {wrong}")]
     Garbage {
@@ -58,14 +51,14 @@ pub enum KeyError {
         /// What is wrong.
         wrong: Wrong,
     },
-    /// Another step of the rotation is next.
-    #[error("token key {path} has {has}")]
-    Step {
-        /// The file.
-        path: PathBuf,
-        /// What the file has, and what to do.
-        has: &'static str,
-    },
+    /// Another step of the rotation is next. The text says what the file has, and what to do.
+    #[error("token key {0} has {1}")]
+    Step(PathBuf, &'static str),
+}
+
+/// For `map_err` after a system call for the key in `path`.
+fn failed(path: &Path) -> impl Fn(io::Error) -> KeyError {
+    move |error| KeyError::Io(path.to_owned(), error)
 }
 
 /// Why a text is not a token key.
@@ -106,7 +99,7 @@ pub(crate) fn in_data(data: &Path) -> PathBuf {
 /// The file is missing or unreadable.
 pub fn load(key: &TokenKey) -> Result<Secrets, KeyError> {
     match key {
-        TokenKey::Shared(path) if !path.exists() => Err(KeyError::Missing { path: path.clone() }),
+        TokenKey::Shared(path) if !path.exists() => Err(KeyError::Missing(path.clone())),
         TokenKey::Own(path) if !path.exists() => make(path),
         TokenKey::Shared(path) | TokenKey::Own(path) => read(path),
     }
@@ -145,12 +138,8 @@ pub async fn id_at(dialer: &Dialer, address: SocketAddr, name: &str) -> Option<S
 ///
 /// The file exists already, or cannot be written.
 pub fn make(path: &Path) -> Result<Secrets, KeyError> {
-    let io = |error| KeyError::Io {
-        path: path.to_owned(),
-        error,
-    };
-    let made = Secrets::new(draw().map_err(io)?);
-    put(path, &made).map_err(io)?;
+    let made = Secrets::new(draw().map_err(failed(path))?);
+    put(path, &made).map_err(failed(path))?;
     Ok(made)
 }
 
@@ -182,10 +171,7 @@ fn put(path: &Path, secrets: &Secrets) -> io::Result<()> {
 pub(crate) fn keep(path: &Path, secrets: &Secrets) -> Result<(), KeyError> {
     let folder = path.parent().map_or(Ok(()), fs::create_dir_all);
     let kept = folder.and_then(|()| put(path, secrets));
-    kept.map_err(|error| KeyError::Io {
-        path: path.to_owned(),
-        error,
-    })
+    kept.map_err(failed(path))
 }
 
 /// The content of a file with these secrets.
@@ -218,13 +204,9 @@ fn sync_folder(path: &Path) -> io::Result<()> {
 
 /// Reads an existing file.
 pub(crate) fn read(path: &Path) -> Result<Secrets, KeyError> {
-    let io = |error| KeyError::Io {
-        path: path.to_owned(),
-        error,
-    };
-    let bytes = fs::read(path).map_err(io)?;
-    let text = values::text(&bytes).map_err(|error| io(io::Error::other(error)))?;
-    parse(text).map_err(|wrong| KeyError::Garbage {
+    let bytes = fs::read(path).map_err(failed(path))?;
+    let text = values::text(&bytes).map_err(io::Error::other);
+    parse(text.map_err(failed(path))?).map_err(|wrong| KeyError::Garbage {
         path: path.to_owned(),
         wrong,
     })
@@ -241,7 +223,7 @@ pub(crate) fn secret_in(path: &Path) -> io::Result<String> {
 pub(crate) fn parse(text: &str) -> Result<Secrets, Wrong> {
     let lines = (1..).zip(text.lines().map(bare));
     let lines: Vec<(usize, &str)> = lines.filter(|(_, line)| !line.is_empty()).collect();
-    let first = |(line, digits)| key(digits).ok_or(Wrong::Line { line });
+    let first = |(line, digits)| from_hex(digits).ok_or(Wrong::Line { line });
     match lines[..] {
         [] => Err(Wrong::Empty),
         [only] => first(only).map(Secrets::new),
@@ -263,18 +245,12 @@ fn second(line: &str) -> Option<(Second, [u8; 32])> {
         "old" => Second::Old,
         _ => return None,
     };
-    Some((second, key(digits)?))
+    Some((second, from_hex(digits)?))
 }
 
-fn key(digits: &str) -> Option<[u8; 32]> {
-    let mut key = [0; 32];
-    if digits.len() != 64 || !digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
-        return None;
-    }
-    for (index, byte) in key.iter_mut().enumerate() {
-        *byte = u8::from_str_radix(digits.get(2 * index..2 * index + 2)?, 16).ok()?;
-    }
-    Some(key)
+/// The second key during a rotation, with its role.
+pub(crate) fn second_of(secrets: &Secrets) -> Option<(Second, [u8; 32])> {
+    Some((secrets.second()?, secrets.each().nth(1)?.token_key()))
 }
 
 /// A step of a rotation, which changes the file. Each step must reach all servers before the next
@@ -298,10 +274,7 @@ impl Step {
     /// Another step is next, or the file cannot be read or written. It stays as it was.
     pub fn take(self, path: &Path) -> Result<(), KeyError> {
         let next = self.next(path, &read(path)?)?;
-        replace(path, &next).map_err(|error| KeyError::Io {
-            path: path.to_owned(),
-            error,
-        })
+        replace(path, &next).map_err(failed(path))
     }
 
     /// Checks that this step is next. Returns the ID of the keys in the file, which servers with the
@@ -317,18 +290,11 @@ impl Step {
     }
 
     fn next(self, path: &Path, now: &Secrets) -> Result<Secrets, KeyError> {
-        let wrong = |has| KeyError::Step {
-            path: path.to_owned(),
-            has,
-        };
+        let wrong = |has| KeyError::Step(path.to_owned(), has);
         let first = now.token_key();
-        let second = now.each().nth(1).map(|second| second.token_key());
-        match (self, now.second().zip(second)) {
+        match (self, second_of(now)) {
             (Self::Add, None) => {
-                let new = draw().map_err(|error| KeyError::Io {
-                    path: path.to_owned(),
-                    error,
-                })?;
+                let new = draw().map_err(failed(path))?;
                 Ok(Secrets::new(first).accepting(Second::New, new))
             }
             (Self::Swap, Some((Second::New, new))) => {
@@ -373,17 +339,14 @@ fn remove_unfinished(path: &Path) -> io::Result<()> {
     let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else {
         return Ok(());
     };
-    let is_drawn = |drawn: &str| drawn.len() == 16 && drawn.bytes().all(|b| b.is_ascii_hexdigit());
     for entry in fs::read_dir(folder)? {
         let found = entry?.path();
-        let drawn = found.file_stem().map(Path::new);
-        let is_ours = found.extension() == Some(OsStr::new("new"))
-            && drawn.and_then(Path::file_stem) == Some(name)
-            && drawn
-                .and_then(Path::extension)
-                .and_then(OsStr::to_str)
-                .is_some_and(is_drawn);
-        if is_ours {
+        let stem = Path::new(found.file_stem().unwrap_or_default());
+        let drawn = stem.extension().and_then(OsStr::to_str);
+        if found.extension() == Some(OsStr::new("new"))
+            && stem.file_stem() == Some(name)
+            && drawn.and_then(from_hex::<8>).is_some()
+        {
             fs::remove_file(found)?;
         }
     }
@@ -395,10 +358,7 @@ fn remove_unfinished(path: &Path) -> io::Result<()> {
 fn copy_readers(from: &Path, to: &Path) -> io::Result<()> {
     let mut list = vec![0_u8; ACL_BYTES_MAX];
     match getxattr(from, ACL, &mut list[..]) {
-        Ok(bytes) => {
-            let written = setxattr(to, ACL, &list[..bytes], XattrFlags::empty());
-            written.map_err(io::Error::from)
-        }
+        Ok(bytes) => Ok(setxattr(to, ACL, &list[..bytes], XattrFlags::empty())?),
         // The file has no list, or the file system does not support them.
         Err(Errno::NODATA | Errno::OPNOTSUPP) => Ok(()),
         Err(error) => Err(error.into()),

@@ -1,6 +1,7 @@
 //! Starts a server from its configuration.
 
 mod boot;
+mod files;
 mod find;
 mod first;
 mod founding_file;

@@ -56,10 +56,7 @@ impl Log for FileLog {
     }
 
     fn space(&mut self) -> io::Result<Space> {
-        Ok(match self.disk.space()? {
-            tenure_disk::Space::Enough => Space::Enough,
-            tenure_disk::Space::Low => Space::Low,
-        })
+        Ok(self.disk.space()?)
     }
 
     fn keeper(&mut self) -> Option<FileKeeper> {

@@ -13,9 +13,10 @@
 //! superblock, because that has one change at a time, which belongs to promises. It is not in the
 //! log either, because a follower may meet a new server before the leader does.
 
+use crate::files;
+use bytes::{Buf as _, BufMut as _};
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 use tenure_core::config::{ConfigRelation, Shared};
 use tenure_core::hash::hash64;
@@ -26,7 +27,6 @@ use tenure_tcp::Memory;
 const NAME: &str = "members";
 const UNFINISHED: &str = "members.new";
 const PEERS: &str = "peers";
-const PEERS_UNFINISHED: &str = "peers.new";
 
 /// The latest known configuration of the cluster that began with `genesis`, if it is newer than
 /// that.
@@ -53,24 +53,19 @@ pub(crate) fn last(dir: &Path) -> Option<Shared> {
 ///
 /// The file exists but is damaged or unreadable.
 pub(crate) fn load_peers(dir: &Path) -> io::Result<BTreeMap<NodeId, Incarnation>> {
-    let bytes = match std::fs::read(dir.join(PEERS)) {
-        Ok(bytes) => bytes,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(BTreeMap::new()),
-        Err(error) => return Err(error),
+    let Some(bytes) = files::read(&dir.join(PEERS))? else {
+        return Ok(BTreeMap::new());
     };
     let damaged = || io::Error::other("the file with the admitted servers is damaged");
     let (check, rest) = bytes.split_first_chunk::<8>().ok_or_else(damaged)?;
-    let (pairs, tail) = rest.as_chunks::<16>();
-    if u64::from_le_bytes(*check) != hash64(rest) || !tail.is_empty() {
+    if u64::from_le_bytes(*check) != hash64(rest) || !rest.len().is_multiple_of(16) {
         return Err(damaged());
     }
-    let pair = |pair: &[u8; 16]| {
-        let (node, incarnation) = pair.split_at(8);
-        let number = |bytes: &[u8]| bytes.try_into().map_or(0, u64::from_le_bytes);
-        let incarnation = Incarnation::new(number(incarnation));
-        (NodeId::new(number(node)), incarnation)
+    let pair = |mut pair: &[u8]| {
+        let node = NodeId::new(pair.get_u64_le());
+        (node, Incarnation::new(pair.get_u64_le()))
     };
-    Ok(pairs.iter().map(pair).collect())
+    Ok(rest.chunks(16).map(pair).collect())
 }
 
 /// The file with the admitted peers, in this data directory.
@@ -80,17 +75,15 @@ impl Memory for PeersFile {
     fn keep(&mut self, incarnations: &BTreeMap<NodeId, Incarnation>) -> io::Result<()> {
         let mut rest = Vec::new();
         for (node, incarnation) in incarnations {
-            rest.extend_from_slice(&node.get().to_le_bytes());
-            rest.extend_from_slice(&incarnation.get().to_le_bytes());
+            rest.put_u64_le(node.get());
+            rest.put_u64_le(incarnation.get());
         }
-        let unfinished = self.0.join(PEERS_UNFINISHED);
-        let mut file = File::create(&unfinished)?;
-        file.write_all(&hash64(&rest).to_le_bytes())?;
-        file.write_all(&rest)?;
-        file.sync_all()?;
-        std::fs::rename(unfinished, self.0.join(PEERS))?;
-        File::open(&self.0)?.sync_all()
+        files::replace(&self.0, PEERS, &with_checksum(&rest))
     }
+}
+
+fn with_checksum(rest: &[u8]) -> Vec<u8> {
+    [&hash64(rest).to_le_bytes(), rest].concat()
 }
 
 /// Stores `shared` as the latest known configuration.
@@ -102,11 +95,8 @@ pub(crate) fn save(dir: &Path, shared: &Shared) {
 
 fn write(dir: &Path, shared: &Shared) -> io::Result<()> {
     std::fs::create_dir_all(dir)?;
-    let config = shared.encode();
-    let mut bytes = hash64(&config).to_le_bytes().to_vec();
-    bytes.extend_from_slice(&config);
     let unfinished = dir.join(UNFINISHED);
-    std::fs::write(&unfinished, bytes)?;
+    std::fs::write(&unfinished, with_checksum(&shared.encode()))?;
     std::fs::rename(unfinished, dir.join(NAME))
 }
 

@@ -100,8 +100,7 @@ impl Messages {
     }
 
     fn queue(&self) -> MutexGuard<'_, Queue> {
-        // The queue is consistent at every step, so a panic while it was locked does no harm.
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        tenure_rt::lock(&self.queue)
     }
 
     fn add(&self, lines: &[u8]) {
@@ -141,10 +140,8 @@ impl Messages {
 
     fn flush(&self, patience: Duration) {
         let waits = |queue: &mut Queue| queue.is_writing || !queue.lines.is_empty();
-        drop(
-            self.written
-                .wait_timeout_while(self.queue(), patience, waits),
-        );
+        let queue = self.queue();
+        drop(self.written.wait_timeout_while(queue, patience, waits));
     }
 }
 

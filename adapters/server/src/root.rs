@@ -79,9 +79,7 @@ fn members_of(data: &Path) -> Vec<Member> {
     let inside = std::fs::read_dir(data).into_iter().flatten().flatten();
     let mut folders: Vec<PathBuf> = inside.map(|entry| entry.path()).collect();
     folders.sort();
-    let places = std::iter::once(data.to_owned()).chain(folders);
-    let known = places
-        .filter_map(|folder| members_file::last(&folder))
-        .next();
+    let mut places = std::iter::once(data.to_owned()).chain(folders);
+    let known = places.find_map(|folder| members_file::last(&folder));
     known.as_ref().map_or(&[][..], Shared::members).to_vec()
 }

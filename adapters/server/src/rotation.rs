@@ -225,11 +225,10 @@ fn is_outvoted(ours: &str, theirs: impl Iterator<Item = String>) -> bool {
     for theirs in theirs.filter(|theirs| is_related(theirs, ours)) {
         let is_understood =
             is_related(key::signer(&theirs), ours) && is_related(key::signer(ours), &theirs);
-        *(if is_understood {
-            &mut agree
-        } else {
-            &mut differ
-        }) += 1;
+        match is_understood {
+            true => agree += 1,
+            false => differ += 1,
+        }
     }
     differ >= agree
 }
@@ -237,16 +236,12 @@ fn is_outvoted(ours: &str, theirs: impl Iterator<Item = String>) -> bool {
 /// Whether `next` is from an earlier step of the rotation than `now`. With it, this server would
 /// refuse tokens that others compute, or accept a key that was dropped.
 fn goes_back(now: &Secrets, next: &Secrets) -> bool {
-    let key_that_is = |role, of: &Secrets| {
-        let second = of.each().nth(1).map(|second| second.token_key());
-        second.filter(|_| of.second() == Some(role))
-    };
     let (before, after) = (now.token_key(), next.token_key());
-    let old = key_that_is(Second::Old, next);
+    let (second, next_second) = (key::second_of(now), key::second_of(next));
     if before == after {
-        return old.is_some() && key_that_is(Second::Old, now) != old;
+        return next.second() == Some(Second::Old) && second != next_second;
     }
-    key_that_is(Second::New, now) != Some(after) && old != Some(before)
+    second != Some((Second::New, after)) && next_second != Some((Second::Old, before))
 }
 
 /// Whether this server has applied all commands that were decided before this call. They include all

@@ -7,9 +7,7 @@ use tenure_core::node::Secrets;
 use tenure_core::values::Address;
 use tenure_http::{Keyring, Secure};
 use tenure_rt::net::{Dialer, OnLoopback};
-use tenure_rt::tls::{
-    Acceptor, Authorities, AuthorityId, Connector, Given, Identity, IssueError, Port,
-};
+use tenure_rt::tls::{Acceptor, Authorities, Connector, Given, Identity, IssueError, Port};
 
 /// The TLS data of one server.
 #[derive(Clone)]
@@ -35,12 +33,8 @@ impl Security {
         let hosts = addresses.map(|address| Address::meant(address).map(|at| at.host().to_owned()));
         // Certificates encode other letters differently, and Tenure's own clients do not check the
         // host name.
-        let hosts = hosts
-            .into_iter()
-            .flatten()
-            .filter(|host| host.is_ascii())
-            .chain(given.names())
-            .collect();
+        let hosts = hosts.into_iter().flatten().filter(|host| host.is_ascii());
+        let hosts = hosts.chain(given.names()).collect();
         Ok(Self {
             server: Identity::server(&authorities, hosts)?,
             authorities,
@@ -89,11 +83,8 @@ impl Security {
             authority: self.authorities.oldest().to_string().into(),
             token_key: is_only.then(|| key::text(secrets).into()),
         };
-        let mut keyring = Keyring::new(
-            secrets,
-            named.to_string().into(),
-            self.speaks_tls.then(told),
-        );
+        let secure = self.speaks_tls.then(told);
+        let mut keyring = Keyring::new(secrets, named.to_string().into(), secure);
         keyring.signer = self.authorities.id().to_string().into();
         keyring
     }
@@ -102,9 +93,7 @@ impl Security {
 /// Connects a server that has only an invitation. It accepts servers of the authority that the
 /// invitation names.
 pub(crate) fn invited(authority: &str) -> Dialer {
-    authority
-        .parse()
-        .map_or(Dialer::PLAIN, |authority: AuthorityId| {
-            Dialer::with(Connector::new(authority, None), OnLoopback::Either)
-        })
+    authority.parse().map_or(Dialer::PLAIN, |authority| {
+        Dialer::with(Connector::new(authority, None), OnLoopback::Either)
+    })
 }

@@ -1,14 +1,14 @@
 //! A running server, which connects all parts.
 
-use crate::boot::{self, Opened};
+use crate::boot;
 use crate::find;
 use crate::first::{self, BootstrapListeners};
-use crate::given::{Ends, Folder};
-use crate::key::{self};
+use crate::given::{self, Folder};
+use crate::key;
 use crate::log::FileLog;
 use crate::members_file;
 use crate::messages;
-use crate::room::Room;
+use crate::room;
 use crate::rotation::{self, Rotation};
 use crate::security::Security;
 use crate::settings::{Join, Origin, Settings};
@@ -67,13 +67,8 @@ impl Server {
         // data.
         let listening = Listening::begin(settings).await?;
         let (listening, early, owner) = first_start(settings, listening).await?;
-        let seed = draw_seed()?;
-        let Opened {
-            disk,
-            keeper,
-            recovered,
-            restored,
-        } = boot::open(&settings.data, owner, seed)?;
+        let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
+        let (disk, keeper, recovered, restored) = boot::open(&settings.data, owner, seed)?;
         let secrets = key::load(&settings.token_key)?;
         let (listening, security) = listening.secured(early, &secrets, settings)?;
 
@@ -94,7 +89,8 @@ impl Server {
         );
         let finder = mesh.finder();
         serve_natives(listening.clients, &published, &sender, for_natives);
-        keep_members(settings, &published);
+        let keeping = members_file::keep(settings.data.clone(), published.clone());
+        drop(spawn(keeping));
 
         let (registry, metrics) = registry(settings, &sender, &listening.given);
         let (rotation, keyrings) =
@@ -187,13 +183,6 @@ fn options(config: &Config, metrics: Metrics) -> Options {
     }
 }
 
-fn draw_seed() -> Result<Seed, StartError> {
-    let drawn = getrandom::u64();
-    drawn
-        .map(Seed::new)
-        .map_err(|error| StartError::System(error.into()))
-}
-
 /// The initial state of the cluster, for a node without a log.
 fn origin(genesis: Shared) -> node::Origin {
     node::Origin {
@@ -225,7 +214,7 @@ async fn first_start(
 /// Divides the allowed number of open files into places for native and HTTP clients.
 fn places(allowed: usize) -> Result<[ConnectionLimit; 2], StartError> {
     match allowed.saturating_sub(OWN_DESCRIPTORS) {
-        0 | 1 => Err(StartError::Descriptors { allowed }),
+        0 | 1 => Err(StartError::Descriptors(allowed)),
         most => Ok(ConnectionLimit::of_two(most.min(CLIENTS_MAX))),
     }
 }
@@ -244,12 +233,6 @@ fn serve_natives(
     }
 }
 
-/// Stores the latest members in a file from now on.
-fn keep_members(settings: &Settings, config: &Published) {
-    let keeping = members_file::keep(settings.data.clone(), config.clone());
-    drop(spawn(keeping));
-}
-
 /// Compares the token keys with those of the other servers. They can ask this server for its own at
 /// the same time, because HTTP is served already, but no client gets an answer before the node runs.
 async fn check_key(
@@ -258,8 +241,7 @@ async fn check_key(
     (secrets, security): (&Secrets, &Security),
 ) -> Result<(), StartError> {
     if rotation::missed_steps(config, secrets, &security.dialer()).await {
-        let file = settings.token_key.path().to_owned();
-        return Err(StartError::OldKey { file });
+        return Err(StartError::OldKey(settings.token_key.path().to_owned()));
     }
     Ok(())
 }
@@ -267,9 +249,9 @@ async fn check_key(
 /// The metrics for Prometheus, including those that the host measures.
 fn registry(settings: &Settings, sender: &NodeSender, given: &Given) -> (Registry, Metrics) {
     let registry = Registry::new();
-    shown(&registry, Room::of(settings.data.clone()));
+    room::show(&registry, settings.data.clone());
     shown(&registry, Ok(messages::LEFT_OUT.clone()));
-    shown(&registry, Ends::of(given.clone()));
+    given::show_end(&registry, given.clone());
     sender.refused().show(&registry);
     let metrics = Metrics::new(&registry);
     (registry, metrics)
@@ -302,15 +284,10 @@ struct Listening {
 impl Listening {
     async fn begin(settings: &Settings) -> Result<Self, StartError> {
         let member = settings.member();
-        let places = [
-            ("peers", &member.peer),
-            ("native clients", &member.client),
-            ("HTTP", &member.http),
-        ];
-        let mut found = Vec::with_capacity(places.len());
-        for (what, address) in places {
-            found.push((what, find_own(what, address, settings.bind).await?));
-        }
+        let peers = find_own("peers", &member.peer, settings.bind).await?;
+        let clients = find_own("native clients", &member.client, settings.bind).await?;
+        let http = find_own("HTTP", &member.http, settings.bind).await?;
+        let found = [peers, clients, http];
         let remote = found.iter().filter(|(_, at)| !is_local(*at)).count();
         if remote != 0 && remote != found.len() {
             return Err(StartError::Mixed);
@@ -319,9 +296,6 @@ impl Listening {
         let folder = settings.certificates.as_deref();
         let folder = folder.map(|path| Folder::open(path, &given, settings.look_every));
         let folder = folder.transpose()?;
-        let [peers, clients, http] = found[..] else {
-            unreachable!("there are three ports")
-        };
         Ok(Self {
             peers: listen(peers, Listener::bind).await?,
             clients: listen(clients, Listener::bind).await?,
@@ -338,8 +312,7 @@ impl Listening {
             peers: self.peers.with_tls(acceptor(Port::Peers)),
             clients: self.clients.with_tls(acceptor(Port::Clients)),
             web: self.web.greeting(acceptor(Port::Http)),
-            has_tls: self.has_tls,
-            given: self.given,
+            ..self
         }
     }
 
@@ -371,23 +344,23 @@ impl Listening {
     }
 }
 
-/// The address at which this server must listen so that others reach it at `address`.
+/// The purpose `what`, with the address at which this server must listen so that others reach it at
+/// `address`.
 async fn find_own(
     what: &'static str,
     address: &str,
     bind: Option<IpAddr>,
-) -> Result<SocketAddr, StartError> {
-    let port = Address::meant(address).ok().map(|address| address.port());
-    if let (Some(ip), Some(port)) = (bind, port) {
-        return Ok(SocketAddr::new(ip, port));
+) -> Result<(&'static str, SocketAddr), StartError> {
+    let meant = Address::meant(address).ok();
+    if let (Some(ip), Some(port)) = (bind, meant.as_ref().map(Address::port)) {
+        return Ok((what, SocketAddr::new(ip, port)));
     }
     let found = resolve(address).await.map_err(|error| StartError::Listen {
         what,
         address: address.to_owned(),
         error,
     })?;
-    let host = Address::meant(address).map(|address| address.host().to_owned());
-    let host = host.unwrap_or_default();
+    let host = meant.as_ref().map_or("", Address::host);
     if is_local(found)
         && host != "localhost"
         && host.trim_matches(['[', ']']).parse::<IpAddr>().is_err()
@@ -398,7 +371,7 @@ async fn find_own(
             found.ip()
         );
     }
-    Ok(found)
+    Ok((what, found))
 }
 
 async fn listen<T, F: Future<Output = io::Result<T>>>(
@@ -429,7 +402,7 @@ fn handshake(
 ) -> Result<PeerHandshake, StartError> {
     let incarnation = disk.superblock().map(|block| block.identity.incarnation);
     let mut handshake = PeerHandshake::new(config.clone(), incarnation.unwrap_or_default(), boot);
-    let known = members_file::load_peers(&settings.data).map_err(StartError::System)?;
+    let known = members_file::load_peers(&settings.data)?;
     for (node, incarnation) in known {
         handshake.remember(node, incarnation, Boot::new(0));
     }
@@ -453,10 +426,8 @@ fn contacts(settings: &Settings, newest: Option<&Shared>) -> Contacts {
 fn begun(disk: &Disk, settings: &Settings) -> Result<Shared, StartError> {
     let superblock = disk.superblock();
     let bytes = superblock.map_or(&[][..], |block| &block.config);
-    let genesis = Shared::parse(bytes).map_err(|error| StartError::Config {
-        data: settings.data.clone(),
-        error,
-    })?;
+    let invalid = |error| StartError::Config(settings.data.clone(), error);
+    let genesis = Shared::parse(bytes).map_err(invalid)?;
     let nodes = |shared: &Shared| -> Vec<_> {
         let members = shared.members().iter();
         members.map(|member| member.node).collect()

@@ -15,15 +15,17 @@
 //! creates a token key that others must share. With two keys in a cluster, one server would refuse
 //! the tokens of another.
 
+use crate::JoinError;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tenure_core::config::{Config, ConfigError, Member};
+use tenure_core::config::{Config, Member};
 use tenure_core::hash::{hash64, hash64_after};
 use tenure_core::ids::{ClusterId, NodeId};
-use tenure_core::values::{self, Address, AddressError, PathError, bare, check_path};
+use tenure_core::values::{self, Address, PathError, bare, check_path};
 
 mod hint;
 mod names;
@@ -43,41 +45,13 @@ const LOOK_EVERY: Duration = Duration::from_secs(10);
 
 /// Why a configuration cannot be used. The text fits in one line, and names the place.
 #[derive(Debug, thiserror::Error)]
-pub enum SettingsError {
-    /// The file cannot be read.
-    #[error("{path}: {error}")]
-    Read {
-        /// The file.
-        path: PathBuf,
-        /// The error of the system.
-        error: std::io::Error,
-    },
-    /// The file has an unknown field, a value of the wrong type, or invalid TOML.
-    #[error("{path}:{line}: {message}")]
-    Parse {
-        /// The file.
-        path: PathBuf,
-        /// The number of the line, from 1.
-        line: usize,
-        /// What is wrong there.
-        message: String,
-    },
-    /// A field is missing or has an invalid value.
-    #[error("{path}: {message}")]
-    Value {
-        /// The file.
-        path: PathBuf,
-        /// What is wrong.
-        message: String,
-    },
-    /// The members do not form a valid cluster.
-    #[error("{path}: {error}")]
-    Config {
-        /// The file.
-        path: PathBuf,
-        /// What is wrong.
-        error: ConfigError,
-    },
+#[error("{0}")]
+pub struct SettingsError(String);
+
+impl SettingsError {
+    fn new(path: &Path, what: impl Display) -> Self {
+        Self(format!("{}: {what}", path.display()))
+    }
 }
 
 /// A checked configuration.
@@ -146,15 +120,9 @@ impl Settings {
     ///
     /// The file is missing or invalid.
     pub fn load(path: &Path) -> Result<Self, SettingsError> {
-        let bytes = std::fs::read(path).map_err(|error| SettingsError::Read {
-            path: path.to_owned(),
-            error,
-        })?;
-        let text = values::text(&bytes);
-        Self::parse(
-            text.map_err(|error| value_error(path, error.to_string()))?,
-            path,
-        )
+        let bytes = std::fs::read(path).map_err(|error| SettingsError::new(path, error))?;
+        let text = values::text(&bytes).map_err(|error| SettingsError::new(path, error))?;
+        Self::parse(text, path)
     }
 
     /// Parses the text of a configuration file. `path` is for error messages, and relative paths
@@ -165,53 +133,23 @@ impl Settings {
     /// The text is invalid.
     pub fn parse(text: &str, path: &Path) -> Result<Self, SettingsError> {
         let file: File = toml::from_str(text).map_err(|error| parse_error(&error, text, path))?;
-        let (origin, member) = file.origin(path)?;
-        let data = beside(path, "data", &file.data)?;
-        if data.is_file() {
-            let message = format!("`data`: {} is a file, not a directory", data.display());
-            return Err(value_error(path, message));
-        }
-        let token_key = match (&file.token_key, &origin) {
-            (Some(file), _) => TokenKey::Shared(beside(path, "token_key", file)?),
-            (None, Origin::Listed(config)) if config.members().len() > 1 => {
-                let message = "several members need one `token_key` file, the same for all of \
-                               them: create it with `tenure token-key FILE`";
-                return Err(value_error(path, message));
-            }
-            // The server that founded the cluster made its key itself.
-            (None, Origin::Join(join)) if join.needs_key(&data) => {
-                let message = "a server that joins needs the cluster's `token_key` file: copy it \
-                               from another member";
-                return Err(value_error(path, message));
-            }
-            (None, _) => TokenKey::own(&data),
-        };
-        let bind = file.bind.as_deref().map(|text| {
-            let address = bare(text).parse();
-            address
-                .map_err(|_| value_error(path, format!("`bind = \"{text}\"` is not an IP address")))
-        });
-        let bind = bind.transpose()?;
-        check_reachable(&member, bind).map_err(|message| value_error(path, message))?;
-        let certificates = file
-            .tls
-            .as_deref()
-            .map(|folder| beside(path, "tls", folder));
-        let certificates = certificates.transpose()?;
-        let names = file.names.iter().flatten().map(|name| {
-            host_name(name).map_err(|why| value_error(path, format!("`names`: {name:?}: {why}")))
-        });
-        Ok(Self {
+        let settings = file.settings(path.parent().unwrap_or(Path::new(".")));
+        settings.map_err(|what| SettingsError::new(path, what))
+    }
+
+    /// Settings with the default of each further field.
+    const fn new(origin: Origin, member: Member, data: PathBuf, token_key: TokenKey) -> Self {
+        Self {
             origin,
             member,
             data,
             token_key,
-            bind,
+            bind: None,
             tls: false,
-            certificates,
-            names: names.collect::<Result<_, _>>()?,
+            certificates: None,
+            names: Vec::new(),
             look_every: LOOK_EVERY,
-        })
+        }
     }
 
     /// Makes this server found a cluster.
@@ -220,23 +158,22 @@ impl Settings {
     ///
     /// The settings already say something else about the cluster. The text explains it.
     pub fn bootstrap(&mut self) -> Result<(), &'static str> {
-        match &self.origin {
-            Origin::Listed(config) if config.members().len() == 1 => {
-                self.origin = Origin::Bootstrap(Some(config.clone()));
-                Ok(())
+        self.origin = Origin::Bootstrap(match &self.origin {
+            Origin::Listed(config) if config.members().len() == 1 => Some(config.clone()),
+            Origin::Listed(_) | Origin::Dev(_) => {
+                return Err(
+                    "--bootstrap is for a single server: several `[members]` create the cluster together without it",
+                );
             }
-            Origin::Listed(_) | Origin::Dev(_) => Err(
-                "--bootstrap is for a single server: several `[members]` create the cluster together without it",
-            ),
-            Origin::Join(_) => Err(
-                "--bootstrap creates a cluster, and `[join]` joins an existing one: use only one of them",
-            ),
-            Origin::Remembered => {
-                self.origin = Origin::Bootstrap(None);
-                Ok(())
+            Origin::Join(_) => {
+                return Err(
+                    "--bootstrap creates a cluster, and `[join]` joins an existing one: use only one of them",
+                );
             }
-            Origin::Bootstrap(_) => Ok(()),
-        }
+            Origin::Remembered => None,
+            Origin::Bootstrap(_) => return Ok(()),
+        });
+        Ok(())
     }
 
     /// The settings of a server without a configuration file. `listen` is its HTTP address. The
@@ -252,21 +189,15 @@ impl Settings {
         data: PathBuf,
         token_key: TokenKey,
     ) -> Result<Self, String> {
-        let bind = match advertise {
-            Some(_) => Some(
-                listen
-                    .ip()
-                    .ok_or("with --advertise, --listen needs an IP address")?,
-            ),
-            None => None,
-        };
-        let http = match advertise {
+        let (bind, http) = match advertise {
             Some(host) => {
-                let address = format!("{host}:{}", listen.port());
-                let address = Address::parse(&address);
-                address.map_err(|error| format!("--advertise {host} is not a host: {error}"))?
+                let no_ip = "with --advertise, --listen needs an IP address";
+                let ip = listen.ip().ok_or(no_ip)?;
+                let address = Address::parse(&format!("{host}:{}", listen.port()));
+                let no_host = |error| format!("--advertise {host} is not a host: {error}");
+                (Some(ip), address.map_err(no_host)?)
             }
-            None => listen.clone(),
+            None => (None, listen.clone()),
         };
         let (Some(client), Some(peer)) = (http.above(1), http.above(2)) else {
             return Err(format!(
@@ -280,17 +211,8 @@ impl Settings {
             ..Member::default()
         };
         check_reachable(&member, bind)?;
-        Ok(Self {
-            origin,
-            member,
-            data,
-            token_key,
-            bind,
-            tls: false,
-            certificates: None,
-            names: Vec::new(),
-            look_every: LOOK_EVERY,
-        })
+        let settings = Self::new(origin, member, data, token_key);
+        Ok(Self { bind, ..settings })
     }
 
     /// The settings of a single development server on loopback.
@@ -329,17 +251,8 @@ impl Settings {
         let own = || TokenKey::own(data);
         let shared = |path: &Path| TokenKey::Shared(path.to_owned());
         let config = config.expect("one to nine members, and this is one of them");
-        Self {
-            member: own_line(&config),
-            origin: Origin::Dev(Box::new(config)),
-            data: data.to_owned(),
-            token_key: token_key.map_or_else(own, shared),
-            bind: None,
-            tls: false,
-            certificates: None,
-            names: Vec::new(),
-            look_every: LOOK_EVERY,
-        }
+        let (member, token_key) = (own_line(&config), token_key.map_or_else(own, shared));
+        Self::new(Origin::Dev(config.into()), member, data.into(), token_key)
     }
 
     /// The addresses of this server.
@@ -366,10 +279,47 @@ fn own_line(config: &Config) -> Member {
 }
 
 impl File {
-    fn origin(&self, path: &Path) -> Result<(Origin, Member), SettingsError> {
+    /// Checks the fields. Relative paths start at `folder`.
+    fn settings(&self, folder: &Path) -> Result<Settings, String> {
+        let (origin, member) = self.origin(folder)?;
+        let data = beside(folder, "data", &self.data)?;
+        if data.is_file() {
+            let data = data.display();
+            return Err(format!("`data`: {data} is a file, not a directory"));
+        }
+        let token_key = match (&self.token_key, &origin) {
+            (Some(file), _) => TokenKey::Shared(beside(folder, "token_key", file)?),
+            (None, Origin::Listed(config)) if config.members().len() > 1 => {
+                let message = "several members need one `token_key` file, the same for all of \
+                               them: create it with `tenure token-key FILE`";
+                return Err(message.into());
+            }
+            // The server that founded the cluster made its key itself.
+            (None, Origin::Join(join)) if join.needs_key(&data) => {
+                return Err(JoinError::NoKey.to_string());
+            }
+            (None, _) => TokenKey::own(&data),
+        };
+        let mut settings = Settings::new(origin, member, data, token_key);
+        if let Some(text) = &self.bind {
+            let no_ip = |_| format!("`bind = \"{text}\"` is not an IP address");
+            settings.bind = Some(bare(text).parse().map_err(no_ip)?);
+        }
+        check_reachable(&settings.member, settings.bind)?;
+        if let Some(tls) = &self.tls {
+            settings.certificates = Some(beside(folder, "tls", tls)?);
+        }
+        for name in self.names.iter().flatten() {
+            let host = host_name(name).map_err(|why| format!("`names`: {name:?}: {why}"))?;
+            settings.names.push(host);
+        }
+        Ok(settings)
+    }
+
+    fn origin(&self, folder: &Path) -> Result<(Origin, Member), String> {
         match (&self.members, &self.listen, &self.join) {
             (Some(members), None, None) => {
-                let config = self.config(members, path)?;
+                let config = self.config(members, folder)?;
                 let member = own_line(&config);
                 Ok((Origin::Listed(Box::new(config)), member))
             }
@@ -377,81 +327,67 @@ impl File {
                 if self.cluster.is_some() || self.id.is_some() {
                     let message = "`cluster` and `id` are only for `[members]`: a server with `[listen]` \
                                    gets them from the cluster that it joins";
-                    return Err(value_error(path, message));
+                    return Err(message.into());
                 }
-                let member = listen.member(NodeId::new(0), "listen", path)?;
-                let join = join.as_ref().map(|join| join.check(path)).transpose()?;
+                let member = listen.member(NodeId::new(0), "listen")?;
+                let join = join.as_ref().map(|join| join.check(folder)).transpose()?;
                 Ok((join.map_or(Origin::Remembered, Origin::Join), member))
             }
-            (None, None, _) => Err(value_error(
-                path,
-                "`[listen]` is missing: the addresses of this server; or list all `[members]` of a new cluster",
-            )),
-            (Some(_), _, _) => Err(value_error(
-                path,
-                "`[members]` creates a cluster, and can't be used with `[listen]` or `[join]`",
-            )),
+            (None, None, _) => Err("`[listen]` is missing: the addresses of this server; or list all `[members]` of a new cluster".into()),
+            (Some(_), _, _) => Err("`[members]` creates a cluster, and can't be used with `[listen]` or `[join]`".into()),
         }
     }
 
-    fn config(
-        &self,
-        listed: &BTreeMap<String, Listed>,
-        path: &Path,
-    ) -> Result<Config, SettingsError> {
-        let missing = |word| value_error(path, format!("`{word}` is missing"));
+    fn config(&self, listed: &BTreeMap<String, Listed>, folder: &Path) -> Result<Config, String> {
+        let missing = |word| format!("`{word}` is missing");
         let cluster = self.cluster.as_deref().ok_or_else(|| missing("cluster"))?;
         let id = self.id.ok_or_else(|| missing("id"))?;
         if cluster.is_empty() {
-            return Err(value_error(path, "`cluster` is empty: give it a name"));
+            return Err("`cluster` is empty: give it a name".into());
         }
         // Earlier versions accepted this name, and the clusters that have it must still start.
-        let is_new = || beside(path, "data", &self.data).is_ok_and(|data| !data.exists());
+        let is_new = || beside(folder, "data", &self.data).is_ok_and(|data| !data.exists());
         if cluster.trim() != cluster && is_new() {
             let message =
                 "`cluster` begins or ends with a space: without it, it would be another cluster";
-            return Err(value_error(path, message));
+            return Err(message.into());
         }
         let mut members = Vec::new();
         for (id, listed) in listed {
             let Ok(number) = id.parse() else {
-                let message = format!("member `{id}`: its name must be its id, a number from 1");
-                return Err(value_error(path, message));
+                return Err(format!(
+                    "member `{id}`: its name must be its id, a number from 1"
+                ));
             };
             let place = format!("member {id}");
-            members.push(listed.member(NodeId::new(number), &place, path)?);
+            members.push(listed.member(NodeId::new(number), &place)?);
         }
         let mut peers = BTreeSet::new();
         if let Some(twice) = members.iter().find(|member| !peers.insert(&member.peer)) {
-            let message = format!("two members have `peer = \"{}\"`", twice.peer);
-            return Err(value_error(path, message));
+            return Err(format!("two members have `peer = \"{}\"`", twice.peer));
         }
         let config = Config::new(cluster_id(cluster), NodeId::new(id), members);
-        config.map_err(|error| SettingsError::Config {
-            path: path.to_owned(),
-            error,
-        })
+        config.map_err(|error| error.to_string())
     }
 }
 
 impl JoinFile {
-    fn check(&self, path: &Path) -> Result<Join, SettingsError> {
+    fn check(&self, folder: &Path) -> Result<Join, String> {
         if self.addresses.is_empty() {
             let message = "join: `addresses` is empty: add the HTTP address of a member";
-            return Err(value_error(path, message));
+            return Err(message.into());
         }
         for address in &self.addresses {
-            let read = Address::parse(address);
-            read.map_err(|error| no_address(path, "join", ("addresses", address), error))?;
+            address_in("join", "addresses", address)?;
         }
         let proof = match (&self.token_file, self.id) {
-            (Some(file), None) => Some(Proof::TokenFile(beside(path, "token_file", file)?)),
+            (Some(file), None) => Some(Proof::TokenFile(beside(folder, "token_file", file)?)),
             (None, Some(id)) => Some(Proof::Id(NodeId::new(id))),
             (None, None) => None,
             (Some(_), Some(_)) => {
                 let message = "join: use either `token_file`, with an invitation, or the \
                                `id` that `tenure member add` printed";
-                return Err(value_error(path, message));
+                return Err(message.into());
             }
         };
         Ok(Join {
@@ -462,8 +398,8 @@ impl JoinFile {
 }
 
 impl Listed {
-    fn member(&self, node: NodeId, place: &str, path: &Path) -> Result<Member, SettingsError> {
-        self.check(place, path)?;
+    fn member(&self, node: NodeId, place: &str) -> Result<Member, String> {
+        self.check(place)?;
         Ok(Member {
             node,
             peer: self.peer.clone(),
@@ -477,7 +413,7 @@ impl Listed {
     /// Checks that every address has a host and a port. Host names are not resolved here. A server
     /// resolves its own when it listens, and others when it connects. So an unknown name of another
     /// member stops no server.
-    fn check(&self, place: &str, path: &Path) -> Result<(), SettingsError> {
+    fn check(&self, place: &str) -> Result<(), String> {
         let addresses = [
             ("peer", &self.peer),
             ("client", &self.client),
@@ -485,11 +421,11 @@ impl Listed {
         ];
         let mut seen: Vec<(&str, Address)> = Vec::new();
         for (name, text) in addresses {
-            let address = Address::parse(text);
-            let address = address.map_err(|error| no_address(path, place, (name, text), error))?;
+            let address = address_in(place, name, text)?;
             if let Some((other, _)) = seen.iter().find(|(_, other)| *other == address) {
-                let message = format!("{place}: `{other}` and `{name}` are both {address}");
-                return Err(value_error(path, message));
+                return Err(format!(
+                    "{place}: `{other}` and `{name}` are both {address}"
+                ));
             }
             seen.push((name, address));
         }
@@ -500,15 +436,13 @@ impl Listed {
 /// Checks that other machines can reach the server at the addresses that it announces.
 fn check_reachable(member: &Member, bind: Option<IpAddr>) -> Result<(), String> {
     let addresses = [&member.http, &member.client, &member.peer];
-    let ips = addresses
-        .into_iter()
-        .filter_map(|at| Address::parse(at).ok()?.ip());
+    let ips = addresses.map(|at| Address::parse(at).ok()?.ip());
     if let Some(ip) = bind.filter(IpAddr::is_loopback) {
         return Err(format!(
             "only this machine can reach a server that listens at {ip}"
         ));
     }
-    match ips.into_iter().find(IpAddr::is_unspecified) {
+    match ips.into_iter().flatten().find(IpAddr::is_unspecified) {
         Some(any) if bind.is_none() => Err(format!(
             "{any} means all addresses of this machine, and other machines can't connect to it: name the host that they use, with \
              --advertise HOST; in a file, write that host in the addresses, and add `bind = \"{any}\"`"
@@ -518,25 +452,19 @@ fn check_reachable(member: &Member, bind: Option<IpAddr>) -> Result<(), String> 
     }
 }
 
-fn no_address(
-    path: &Path,
-    place: &str,
-    (name, text): (&str, &str),
-    error: AddressError,
-) -> SettingsError {
-    let what = format!("`{name} = \"{text}\"` is not an address such as \"127.0.0.1:7600\"");
-    value_error(path, format!("{place}: {what}: {error}"))
+/// Reads the address in the field `name` of the part `place` of the file.
+fn address_in(place: &str, name: &str, text: &str) -> Result<Address, String> {
+    Address::parse(text).map_err(|error| {
+        let what = format!("`{name} = \"{text}\"` is not an address such as \"127.0.0.1:7600\"");
+        format!("{place}: {what}: {error}")
+    })
 }
 
-/// A path in the configuration file `config`. A relative one starts at the file's folder.
-fn beside(config: &Path, name: &str, written: &Path) -> Result<PathBuf, SettingsError> {
-    let folder = config.parent().unwrap_or(Path::new("."));
-    path_in(folder, written).map_err(|error| {
-        let what = match error {
-            PathError::Secret => format!("`{name}`"),
-            _ => format!("`{name} = \"{}\"`", written.display()),
-        };
-        value_error(config, format!("{what}: {error}"))
+/// The path in the field `name` of the file. A relative one starts at the file's `folder`.
+fn beside(folder: &Path, name: &str, written: &Path) -> Result<PathBuf, String> {
+    path_in(folder, written).map_err(|error| match error {
+        PathError::Secret => format!("`{name}`: {error}"),
+        _ => format!("`{name} = \"{}\"`: {error}", written.display()),
     })
 }
 
@@ -564,13 +492,6 @@ fn cluster_id(name: &str) -> ClusterId {
     ClusterId(both.to_be_bytes())
 }
 
-fn value_error(path: &Path, message: impl Into<String>) -> SettingsError {
-    SettingsError::Value {
-        path: path.to_owned(),
-        message: message.into(),
-    }
-}
-
 fn parse_error(error: &toml::de::Error, text: &str, path: &Path) -> SettingsError {
     let start = error.span().map_or(0, |span| span.start);
     let before = text.get(..start).unwrap_or_default();
@@ -578,11 +499,8 @@ fn parse_error(error: &toml::de::Error, text: &str, path: &Path) -> SettingsErro
     if let Some(hint) = hint::of(&message, text, start) {
         message += &format!("; {hint}");
     }
-    SettingsError::Parse {
-        path: path.to_owned(),
-        line: before.matches('\n').count() + 1,
-        message,
-    }
+    let line = before.matches('\n').count() + 1;
+    SettingsError(format!("{}:{line}: {message}", path.display()))
 }
 
 #[cfg(test)]

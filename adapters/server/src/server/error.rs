@@ -20,13 +20,9 @@ pub enum StartError {
     Key(#[from] KeyError),
     /// The other servers have gone on with the rotation of the token key.
     #[error(
-        "token key {file} is older than that of the other servers: copy their newest file there, and start again",
-        file = file.display()
+        "token key {0} is older than that of the other servers: copy their newest file there, and start again"
     )]
-    OldKey {
-        /// The file of the token key.
-        file: PathBuf,
-    },
+    OldKey(PathBuf),
     /// An address is in use, or does not belong to this machine.
     #[error("can't listen for {what} at {address}: {error}")]
     Listen {
@@ -55,31 +51,20 @@ pub enum StartError {
     #[error("{0}")]
     WrongData(DiskError),
     /// The server was to found a cluster, but its data directory belongs to one already.
-    #[error("{data} already belongs to a cluster: start without --bootstrap", data = data.display())]
-    NotEmpty {
-        /// The data directory.
-        data: PathBuf,
-    },
+    #[error("{0} already belongs to a cluster: start without --bootstrap")]
+    NotEmpty(PathBuf),
     /// The only listed member has no data. Either it never had any, or its disk was lost.
     #[error(
-        "{data} is empty. If this server never had data, start it once with --bootstrap. Otherwise its \
-         disk is lost or not mounted, and a new cluster would know none of the locks",
-        data = data.display()
+        "{0} is empty. If this server never had data, start it once with --bootstrap. Otherwise its \
+         disk is lost or not mounted, and a new cluster would know none of the locks"
     )]
-    Alone {
-        /// The data directory.
-        data: PathBuf,
-    },
+    Alone(PathBuf),
     /// The data directory is empty, and the settings name no cluster.
     #[error(
-        "{data} is empty, and no cluster is configured: create one with --bootstrap, join one \
-         with `[join]` or --join, or list the `[members]` of a new one",
-        data = data.display()
+        "{0} is empty, and no cluster is configured: create one with --bootstrap, join one \
+         with `[join]` or --join, or list the `[members]` of a new one"
     )]
-    Empty {
-        /// The data directory.
-        data: PathBuf,
-    },
+    Empty(PathBuf),
     /// A cluster refuses the server.
     #[error(transparent)]
     Join(#[from] JoinError),
@@ -96,29 +81,21 @@ pub enum StartError {
     #[error("{0}")]
     Disk(DiskError),
     /// The data directory contains an invalid configuration.
-    #[error("{data}: {error}", data = data.display())]
-    Config {
-        /// The data directory.
-        data: PathBuf,
-        /// What is wrong with the configuration.
-        error: FormError,
-    },
-    /// The limit for open files is so low that no client could connect.
+    #[error("{0}: {1}")]
+    Config(PathBuf, FormError),
+    /// This limit for open files is so low that no client could connect.
     #[error(
-        "only {allowed} files and connections may be open at once, and the server itself needs {OWN_DESCRIPTORS}. \
+        "only {0} files and connections may be open at once, and the server itself needs {OWN_DESCRIPTORS}. \
          Raise the limit (`ulimit -Hn`, or LimitNOFILE= of systemd)"
     )]
-    Descriptors {
-        /// The limit.
-        allowed: usize,
-    },
+    Descriptors(usize),
     /// Another error of the system.
     #[error("{0}")]
-    System(io::Error),
+    System(#[from] io::Error),
 }
 
-impl StartError {
-    pub(crate) fn of_disk(error: DiskError) -> Self {
+impl From<DiskError> for StartError {
+    fn from(error: DiskError) -> Self {
         match error {
             DiskError::InUse { .. } => Self::DataInUse(error),
             DiskError::OtherCluster { .. } | DiskError::OtherNode { .. } => Self::WrongData(error),

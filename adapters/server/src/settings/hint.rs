@@ -6,14 +6,10 @@ pub(super) fn of(message: &str, text: &str, at: usize) -> Option<String> {
     let begins = before.rfind('\n').map_or(0, |end| end + 1);
     let line = text.get(begins..).unwrap_or_default();
     let line = line.lines().next().unwrap_or_default();
-    let plain: String = line
-        .chars()
-        .filter(|letter| !is_odd_space(*letter))
-        .collect();
     if line.contains(['\u{201c}', '\u{201d}', '\u{201e}', '\u{2018}', '\u{2019}']) {
         return Some("the quotes are curly: use straight ones, \"…\"".to_owned());
     }
-    if plain.len() < line.len() {
+    if line.contains(is_odd_space) {
         let what = "the line has a special space character, such as U+00A0: use a plain space";
         return Some(what.to_owned());
     }
