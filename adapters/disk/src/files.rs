@@ -35,9 +35,7 @@ impl Files {
         let mut options = OpenOptions::new();
         let made = options.read(true).write(true).create(true).truncate(true);
         let file = made.open(path).map_err(DiskError::io("made", path))?;
-        self.tell(|| Trace::Created {
-            path: path.to_owned(),
-        });
+        self.tell(|| Trace::Created(path.to_owned()));
         Ok(file)
     }
 
@@ -60,9 +58,7 @@ impl Files {
     /// Waits until everything that was written to a file, or stored into its mapping, is durable.
     pub(crate) fn sync(&self, (file, path): (&File, &Path)) -> Result<(), DiskError> {
         file.sync_data().map_err(DiskError::io(SYNCED, path))?;
-        self.tell(|| Trace::FileSynced {
-            path: path.to_owned(),
-        });
+        self.tell(|| Trace::FileSynced(path.to_owned()));
         Ok(())
     }
 
@@ -79,9 +75,7 @@ impl Files {
     pub(crate) fn sync_folder(&self, folder: &Path) -> Result<(), DiskError> {
         let synced = File::open(folder).and_then(|folder| folder.sync_all());
         synced.map_err(DiskError::io(SYNCED, folder))?;
-        self.tell(|| Trace::FolderSynced {
-            path: folder.to_owned(),
-        });
+        self.tell(|| Trace::FolderSynced(folder.to_owned()));
         Ok(())
     }
 
@@ -92,9 +86,7 @@ impl Files {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(DiskError::io("removed", path)(error)),
         }
-        self.tell(|| Trace::Removed {
-            path: path.to_owned(),
-        });
+        self.tell(|| Trace::Removed(path.to_owned()));
         Ok(())
     }
 

@@ -17,10 +17,7 @@ pub enum Trace {
         bytes: Bytes,
     },
     /// An empty file was created.
-    Created {
-        /// The file.
-        path: PathBuf,
-    },
+    Created(PathBuf),
     /// Bytes were written to a file that is not mapped.
     Written {
         /// The file.
@@ -31,10 +28,7 @@ pub enum Trace {
         bytes: Bytes,
     },
     /// Everything that was written to the file, or stored into it, was synced.
-    FileSynced {
-        /// The file.
-        path: PathBuf,
-    },
+    FileSynced(PathBuf),
     /// A file was renamed.
     Renamed {
         /// The old name.
@@ -43,13 +37,7 @@ pub enum Trace {
         to: PathBuf,
     },
     /// A file was removed.
-    Removed {
-        /// The file.
-        path: PathBuf,
-    },
+    Removed(PathBuf),
     /// The names in a folder were synced.
-    FolderSynced {
-        /// The folder.
-        path: PathBuf,
-    },
+    FolderSynced(PathBuf),
 }

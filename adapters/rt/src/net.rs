@@ -345,18 +345,6 @@ impl Stream {
         &self.caller
     }
 
-    /// The address of the other end.
-    ///
-    /// # Errors
-    ///
-    /// The connection has been closed.
-    pub fn peer_addr(&self) -> io::Result<SocketAddr> {
-        match &self.inner {
-            Wire::Plain(socket) => socket.peer_addr(),
-            Wire::Tls(session) => session.socket().peer_addr(),
-        }
-    }
-
     /// Writes `output`, and meanwhile appends received bytes to `input`. Returns as soon as
     /// something was read, or everything was written. The future may be dropped at any time and
     /// called again, since the buffers contain its progress.

@@ -240,8 +240,9 @@ fn the_first_address_of_a_name_at_which_anybody_answers_is_taken() {
         let there = listener.local_addr().expect("it is bound");
         let patience = Duration::from_secs(20);
         let dialed = Dialer::PLAIN.dial_any(&[nobody, there], patience).await;
-        let dialed = dialed.expect("somebody listens at the second");
-        assert_eq!(dialed.peer_addr().expect("it is connected"), there);
+        let _dialed = dialed.expect("somebody listens at the second");
+        let accepted = clock::timeout(patience, listener.accept()).await;
+        assert!(accepted.is_some(), "the connection goes to the second");
         assert!(Dialer::PLAIN.dial_any(&[nobody], patience).await.is_err());
         assert!(Dialer::PLAIN.dial_any(&[], patience).await.is_err());
         let named = Dialer::PLAIN

@@ -17,20 +17,20 @@ const LAST_WORD_PATIENCE: Duration = Duration::from_secs(1);
 /// The work of the HTTP thread when the server is ready.
 type Work = (Served, Rotation);
 
+/// How to make handshakes: with TLS or without. None until this is known.
+type Greeting = Option<Option<Acceptor>>;
+
 /// An HTTP listener before the server is ready.
 pub(crate) struct Web {
     /// How to make handshakes. Until this is known, connections wait.
-    greets: watch::Sender<Option<Option<Acceptor>>>,
+    greets: watch::Sender<Greeting>,
     serve: oneshot::Sender<Work>,
     waits: watch::Sender<String>,
     ended: oneshot::Receiver<()>,
 }
 
-/// A thread that serves HTTP.
-pub(crate) struct Serving {
-    /// This channel carries no message. It closes when the thread ends.
-    ended: oneshot::Receiver<()>,
-}
+/// A thread that serves HTTP. The channel carries no message, and closes when the thread ends.
+pub(crate) struct Serving(oneshot::Receiver<()>);
 
 impl Web {
     /// Listens at `address`, and checks the certificates in `folder`. Both must not delay the node.
@@ -81,14 +81,14 @@ impl Web {
         if self.serve.send((served, rotation)).is_err() {
             tracing::error!("the HTTP thread has ended");
         }
-        Serving { ended: self.ended }
+        Serving(self.ended)
     }
 }
 
 impl Serving {
     /// After the node has stopped, waits until all waiting clients have their answers.
     pub(crate) async fn end(self) {
-        let ended = clock::timeout(LAST_WORD_PATIENCE, self.ended);
+        let ended = clock::timeout(LAST_WORD_PATIENCE, self.0);
         if ended.await.is_none() {
             tracing::debug!("some HTTP clients were not told that the server stops");
         }
@@ -98,10 +98,7 @@ impl Serving {
 async fn run(
     address: SocketAddr,
     tell: oneshot::Sender<io::Result<()>>,
-    (mut greeting, what): (
-        watch::Receiver<Option<Option<Acceptor>>>,
-        oneshot::Receiver<Work>,
-    ),
+    (mut greeting, what): (watch::Receiver<Greeting>, oneshot::Receiver<Work>),
     why: watch::Receiver<String>,
 ) -> io::Result<()> {
     let (told, listener) = match Listener::bind(address).await {
@@ -113,11 +110,8 @@ async fn run(
     let (Some(listener), Ok(())) = (listener, told) else {
         return Ok(());
     };
-    let Ok(acceptor) = greeting
-        .wait_for(Option::is_some)
-        .await
-        .map(|known| known.clone())
-    else {
+    let known = greeting.wait_for(Option::is_some).await;
+    let Ok(acceptor) = known.map(|known| known.clone()) else {
         return Ok(());
     };
     let listener = listener.with_tls(acceptor.flatten());

@@ -85,11 +85,11 @@ fn every_crash_image_gives_the_synced_groups_and_at_most_the_next() {
                 files.0.insert(to.clone(), vec![0; 64 << 10]);
             }
             // The superblock is copied as it is at the end. `images.rs` tests it in every state.
-            Trace::Created { .. }
+            Trace::Created(_)
             | Trace::Written { .. }
-            | Trace::FileSynced { .. }
-            | Trace::Removed { .. }
-            | Trace::FolderSynced { .. } => {}
+            | Trace::FileSynced(_)
+            | Trace::Removed(_)
+            | Trace::FolderSynced(_) => {}
             Trace::Stored {
                 path,
                 offset,
@@ -98,10 +98,10 @@ fn every_crash_image_gives_the_synced_groups_and_at_most_the_next() {
                 // The thread that makes segments adds events in between.
                 let next = trace[index + 1..].iter().find(|event| match event {
                     Trace::Stored { .. } => true,
-                    Trace::FileSynced { path: synced } => synced == path,
+                    Trace::FileSynced(synced) => synced == path,
                     _ => false,
                 });
-                let synced = Trace::FileSynced { path: path.clone() };
+                let synced = Trace::FileSynced(path.clone());
                 assert_eq!(next, Some(&synced), "a group is synced before the next");
                 let atoms = bytes.len() / ATOM;
                 let whole = recovered_with(&files, dir.path(), (path, *offset, bytes), |_| true);

@@ -122,7 +122,7 @@ impl World {
                 self.may_be_stored_into(path);
                 self.write(path, *offset, bytes);
             }
-            Trace::Created { path } => {
+            Trace::Created(path) => {
                 self.files.push(Bytes::default());
                 self.name(Naming::Add(path.clone(), self.files.len() - 1));
             }
@@ -131,13 +131,13 @@ impl World {
                 offset,
                 bytes,
             } => self.write(path, *offset, bytes),
-            Trace::FileSynced { path } => self.sync(path),
+            Trace::FileSynced(path) => self.sync(path),
             Trace::Renamed { from, to } => {
                 let file = self.names[from];
                 self.name(Naming::Rename(from.clone(), to.clone(), file));
             }
-            Trace::Removed { path } => self.name(Naming::Remove(path.clone())),
-            Trace::FolderSynced { path } => {
+            Trace::Removed(path) => self.name(Naming::Remove(path.clone())),
+            Trace::FolderSynced(path) => {
                 let folder: &Path = path;
                 let Self {
                     pending, durable, ..
@@ -293,7 +293,7 @@ fn no_crash_image_forgets_what_was_acknowledged() {
             Step::Promise(round) => acked.promise = *round,
         }
         let about_files = match step {
-            Step::Did(Trace::Stored { .. } | Trace::FileSynced { .. }) => false,
+            Step::Did(Trace::Stored { .. } | Trace::FileSynced(_)) => false,
             // Zeros of the next segment.
             Step::Did(Trace::Written { path, .. }) => {
                 path.extension().is_none_or(|name| name != "new")

@@ -37,6 +37,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
             OperatorEvent::Ended(ended) => self.callers.metrics.zones.ended(&ended),
             OperatorEvent::WrongProof { of, times } => guessed(&of, times),
             OperatorEvent::Audited(audited) => self.audit.tell(&audited, clock::now()),
+            // Every server logs the commands of operators.
             OperatorEvent::Forced { keys, fence, cause } => tracing::warn!(
                 locks = ?names(&keys), %fence, by = ?cause.by, reason = ?cause.reason,
                 "an operator took a lock from its holder, which may still rely on it"

@@ -96,11 +96,6 @@ impl Session {
             aside(queue, check).await
         }
     }
-
-    /// The TCP socket of the connection.
-    pub(crate) const fn socket(&self) -> &TcpStream {
-        &self.socket
-    }
 }
 
 /// Makes the handshake within its timeout.
