@@ -1,12 +1,13 @@
 //! Operations on files. Each is reported to the trace, from which tests make crash images.
 
 use crate::error::{DiskError, SYNCED};
-use crate::trace::{Trace, trace};
+use crate::trace::Trace;
 use bytes::Bytes;
+use rustix::fs::{Advice, fadvise};
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::FileExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc::SyncSender;
 
 /// Creates, writes, syncs, renames and removes files, and reports each step to the trace.
@@ -34,9 +35,7 @@ impl Files {
         let mut options = OpenOptions::new();
         let made = options.read(true).write(true).create(true).truncate(true);
         let file = made.open(path).map_err(DiskError::io("made", path))?;
-        self.tell(|| Trace::Created {
-            path: path.to_owned(),
-        });
+        self.tell(|| Trace::Created(path.to_owned()));
         Ok(file)
     }
 
@@ -59,9 +58,7 @@ impl Files {
     /// Waits until everything that was written to a file, or stored into its mapping, is durable.
     pub(crate) fn sync(&self, (file, path): (&File, &Path)) -> Result<(), DiskError> {
         file.sync_data().map_err(DiskError::io(SYNCED, path))?;
-        self.tell(|| Trace::FileSynced {
-            path: path.to_owned(),
-        });
+        self.tell(|| Trace::FileSynced(path.to_owned()));
         Ok(())
     }
 
@@ -78,9 +75,7 @@ impl Files {
     pub(crate) fn sync_folder(&self, folder: &Path) -> Result<(), DiskError> {
         let synced = File::open(folder).and_then(|folder| folder.sync_all());
         synced.map_err(DiskError::io(SYNCED, folder))?;
-        self.tell(|| Trace::FolderSynced {
-            path: folder.to_owned(),
-        });
+        self.tell(|| Trace::FolderSynced(folder.to_owned()));
         Ok(())
     }
 
@@ -91,13 +86,32 @@ impl Files {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(DiskError::io("removed", path)(error)),
         }
-        self.tell(|| Trace::Removed {
-            path: path.to_owned(),
-        });
+        self.tell(|| Trace::Removed(path.to_owned()));
         Ok(())
     }
 
+    /// Reports an operation to the test, if there is one.
     fn tell(&self, what: impl FnOnce() -> Trace) {
-        trace(&self.trace, what);
+        if let Some(trace) = &self.trace {
+            // The disk goes on when the test has stopped listening.
+            drop(trace.send(what()));
+        }
     }
+}
+
+/// Opens an existing file for reading and writing.
+pub(crate) fn open(path: &Path) -> Result<File, DiskError> {
+    let opened = OpenOptions::new().read(true).write(true).open(path);
+    opened.map_err(DiskError::io("opened", path))
+}
+
+/// Tells the kernel how to cache the whole file.
+pub(crate) fn advise((file, path): (&File, &Path), advice: Advice) -> Result<(), DiskError> {
+    fadvise(file, 0, None, advice).map_err(|error| DiskError::io("advised", path)(error.into()))
+}
+
+/// The paths of the entries of a folder.
+pub(crate) fn list(folder: &Path) -> Result<Vec<PathBuf>, DiskError> {
+    let paths = fs::read_dir(folder).and_then(|all| all.map(|entry| Ok(entry?.path())).collect());
+    paths.map_err(DiskError::io("read", folder))
 }

@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 use std::path::PathBuf;
-use std::sync::mpsc::SyncSender;
 
 /// An operation on a file.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -18,10 +17,7 @@ pub enum Trace {
         bytes: Bytes,
     },
     /// An empty file was created.
-    Created {
-        /// The file.
-        path: PathBuf,
-    },
+    Created(PathBuf),
     /// Bytes were written to a file that is not mapped.
     Written {
         /// The file.
@@ -32,10 +28,7 @@ pub enum Trace {
         bytes: Bytes,
     },
     /// Everything that was written to the file, or stored into it, was synced.
-    FileSynced {
-        /// The file.
-        path: PathBuf,
-    },
+    FileSynced(PathBuf),
     /// A file was renamed.
     Renamed {
         /// The old name.
@@ -44,21 +37,7 @@ pub enum Trace {
         to: PathBuf,
     },
     /// A file was removed.
-    Removed {
-        /// The file.
-        path: PathBuf,
-    },
+    Removed(PathBuf),
     /// The names in a folder were synced.
-    FolderSynced {
-        /// The folder.
-        path: PathBuf,
-    },
-}
-
-/// Reports an operation to the test, if there is one.
-pub(crate) fn trace(to: &Option<SyncSender<Trace>>, what: impl FnOnce() -> Trace) {
-    if let Some(to) = to {
-        // The disk goes on when the test has stopped listening.
-        drop(to.send(what()));
-    }
+    FolderSynced(PathBuf),
 }
