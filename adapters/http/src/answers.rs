@@ -1,112 +1,208 @@
 //! Turns the node's replies about locks into documents.
 
 use crate::cursor::{Cursors, LastLock};
-use crate::document::{BlockerBody, JSON, ModeBody, document, is_false, ok, tagged};
+use crate::document::{
+    BlockerBody, JSON, ModeBody, document, documents, lossy, nonzero, ok, tagged, texts,
+};
+use crate::keys::to_hex;
 use axum::http::{HeaderName, HeaderValue, StatusCode};
 use axum::response::Response;
-use card::CardBody;
-use schemars::JsonSchema;
-use serde::Serialize;
 use std::borrow::Cow;
 use tenure_core::ids::{Fence, SessionId, Slot, TicketId, Version};
 use tenure_core::machine::answer::Grant;
 use tenure_core::machine::command::Life;
 use tenure_core::machine::key::Key;
 use tenure_core::machine::parts::{Part, Parts};
-use tenure_core::query::{HolderView, LockView, Order, Page, WaiterView};
+use tenure_core::query::{CardView, HolderView, LockView, Order, Page, WaiterView};
 use tenure_core::token::TokenText;
-
-mod card;
 
 /// The header of an answer to a retry. Such an answer extends no timeout.
 const IDEMPOTENT_REPLAYED: HeaderName = HeaderName::from_static("idempotent-replayed");
 
-/// A grant, as its holder gets it.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct GrantBody<'a> {
-    /// The name of the lock. For a claim on many locks this is the first one, by which the grant is
-    /// renewed and released.
-    lock: String,
-    /// The secret with which the holder renews and releases the lock, in the header `Lock-Token`.
-    token: String,
-    /// The fence to send to your storage. It is greater than all earlier ones.
-    fence: u64,
-    /// The time to live, which each renewal restarts. null if the lock is not renewed: it has a
-    /// fixed end, belongs to a session, or never expires.
-    ttl_ms: Option<u64>,
-    holder: Cow<'a, str>,
-    /// The session to which the grant belongs.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    session: Option<String>,
-    /// How often the session has entered the lock, if the grant is re-entrant.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    entered: Option<u32>,
-    /// All locks of a claim on more than one lock.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    all: Vec<PartBody>,
-    /// The remaining time, if it is less than `ttl_ms` or if there is no `ttl_ms`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    remaining_ms: Option<u64>,
-    /// The lock was granted to an earlier attempt of the same request.
-    #[serde(skip_serializing_if = "is_false")]
-    replayed: bool,
-    /// Warnings about the request.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    warnings: Vec<Cow<'static, str>>,
-}
+documents! {
+    /// A grant, as its holder gets it.
+    struct GrantBody<'a> of(grant: &'a Grant, token: &TokenText) {
+        /// The name of the lock. For a claim on many locks this is the first one, by which the grant is
+        /// renewed and released.
+        lock: String = grant.key().to_string(),
+        /// The secret with which the holder renews and releases the lock, in the header `Lock-Token`.
+        token: String = token.to_string(),
+        /// The fence to send to your storage. It is greater than all earlier ones.
+        fence: u64 = grant.fence.get(),
+        /// The time to live, which each renewal restarts. null if the lock is not renewed: it has a
+        /// fixed end, belongs to a session, or never expires.
+        ttl_ms: Option<u64> = ttl_of(grant),
+        holder: Cow<'a, str> = lossy(&grant.holder),
+        /// The session to which the grant belongs.
+        session?: Option<String> = grant.session.map(SessionId::to_hex),
+        /// How often the session has entered the lock, if the grant is re-entrant.
+        entered?: Option<u32> = entered_of(grant.entered),
+        /// All locks of a claim on more than one lock.
+        all?: Vec<PartBody> = PartBody::all_of(&grant.parts),
+        /// The remaining time, if it is less than `ttl_ms` or if there is no `ttl_ms`.
+        remaining_ms?: Option<u64> = remaining_of(grant),
+        /// The lock was granted to an earlier attempt of the same request.
+        replayed?: bool = grant.replayed,
+        /// Warnings about the request.
+        warnings?: Vec<Cow<'static, str>> = grant.warnings().map(Cow::Borrowed).collect(),
+    }
 
-/// One lock of a claim on many locks.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct PartBody {
-    lock: String,
-    #[serde(flatten)]
-    mode: ModeBody,
+    /// One lock of a claim on many locks.
+    struct PartBody of(part: &Part) {
+        lock: String = part.key.to_string(),
+        #[serde(flatten)]
+        mode: ModeBody = ModeBody::of(part.mode),
+    }
+
+    /// A claim that waits.
+    struct TicketBody of(ticket: TicketId, position: Option<u64>, kept: bool) {
+        ticket: String = ticket.to_string(),
+        /// The position in the queue. The first one is 1.
+        position?: Option<u64>,
+        /// Whether the queue entry stays for a retry. If not, the claim is cancelled now.
+        kept: bool,
+    }
+
+    /// A renewed grant.
+    struct RenewedBody of(
+        key: &Key,
+        fence: Fence,
+        ttl_ms: u64,
+        revoked_ms: Option<u64>,
+        warnings: Vec<String>,
+    ) {
+        lock: String = key.to_string(),
+        fence: u64 = fence.get(),
+        /// The time to live from now on.
+        ttl_ms: u64,
+        /// An operator has revoked the grant, and it ends after this time.
+        revoked_ms?: Option<u64>,
+        /// Warnings about the request.
+        warnings?: Vec<String>,
+    }
+
+    /// A grant with other modes.
+    struct ConvertedBody of(parts: &Parts, fence: Fence) {
+        lock: String = parts.first().key.to_string(),
+        fence: u64 = fence.get(),
+        #[serde(flatten)]
+        mode: ModeBody = ModeBody::of(parts.first().mode),
+        all?: Vec<PartBody> = PartBody::all_of(parts),
+    }
+
+    /// A released grant, or one from which an entry was removed.
+    struct ReleasedBody of(key: &Key, fence: Fence, already: bool, entered: u32) {
+        lock: String = key.to_string(),
+        fence: u64 = fence.get(),
+        /// The grant had ended before.
+        already: bool,
+        /// How many entries of the session remain.
+        entered?: Option<u32> = entered_of(entered),
+    }
+
+    /// The state of a lock.
+    struct LockBody<'a> of(view: &'a LockView) {
+        lock: String = view.key.to_string(),
+        #[schemars(extend("enum" = ["free", "kept", "delayed", "held"]))]
+        state: &'static str = match (&*view.holders, &*view.delays) {
+            ([], []) if view.waiting > 0 => "kept",
+            ([], []) => "free",
+            ([], _) => "delayed",
+            _ => "held",
+        },
+        holders: Vec<HolderBody<'a>> = view.holders.iter().map(HolderBody::of).collect(),
+        /// Holders that lost the lock, while no other client may have it yet.
+        lost?: Vec<BlockerBody<'a>> = view.delays.iter().map(BlockerBody::of).collect(),
+        /// The first 100 entries of the queue.
+        waiters: Vec<WaiterBody<'a>> = view.waiters.iter().map(WaiterBody::of).collect(),
+        /// The length of the queue.
+        waiting: u64 = view.waiting,
+        written?: Option<CardBody<'a>> =
+            view.card.as_ref().filter(|card| card.version > Version::default()).map(CardBody::of),
+        /// The highest fence that has passed the gate, if the lock has one.
+        gate?: Option<u64> = view.card.as_ref().and_then(|card| nonzero(card.gate)),
+    }
+
+    /// The data on a lock.
+    struct CardBody<'a> of(card: &'a CardView) {
+        version: String = card.version.to_string(),
+        value?: Option<&'a str> = str::from_utf8(&card.value).ok().filter(|text| !text.is_empty()),
+        /// The value in hex digits, if it is not text.
+        value_hex?: Option<String> =
+            str::from_utf8(&card.value).is_err().then(|| to_hex(&card.value)),
+        /// The fence of the grant with which the value was written, if any.
+        fence?: Option<u64> = nonzero(card.fence),
+        labels?: Option<String> = (!card.labels.is_empty()).then(|| card.labels.to_string()),
+        taints?: Option<String> = (!card.taints.is_empty()).then(|| card.taints.to_string()),
+    }
+
+    /// A holder of a lock.
+    struct HolderBody<'a> of(view: &'a HolderView) {
+        holder: Cow<'a, str> = lossy(&view.holder),
+        #[serde(flatten)]
+        mode: ModeBody = ModeBody::of(view.mode),
+        fence: u64 = view.fence.get(),
+        session?: Option<String> = view.session.map(SessionId::to_hex),
+        held_ms: u64 = view.held_ms,
+        /// The time until the grant expires. null if it never does.
+        remaining_ms: Option<u64> = view.remaining_ms,
+        /// An operator has revoked the grant, and it ends after this time.
+        revoked_ms?: Option<u64> = view.revoked_ms,
+        /// How often the session has entered a re-entrant grant.
+        entered?: Option<u32> = entered_of(view.entered),
+        /// The other locks of the same claim, which end with this one.
+        others?: Vec<String> = texts(&view.others),
+    }
+
+    /// A claim that waits for a lock.
+    struct WaiterBody<'a> of(view: &'a WaiterView) {
+        holder: Cow<'a, str> = lossy(&view.holder),
+        #[serde(flatten)]
+        mode: ModeBody = ModeBody::of(view.mode),
+        ticket: String = view.ticket.to_string(),
+        waiting_ms: u64 = view.waiting_ms,
+        priority?: u8 = view.priority,
+    }
+
+    /// The version of the data on a lock after a change.
+    struct WrittenBody of(key: &Key, version: Version) {
+        lock: String = key.to_string(),
+        /// The version that the next writer has to name.
+        version: String = version.to_string(),
+    }
+
+    /// A page of locks.
+    struct LocksBody<'a> of(page: &'a Page, order: &Order, cursors: &Cursors) {
+        locks: Vec<LockBody<'a>> = page.locks.iter().map(LockBody::of).collect(),
+        /// The cursor of the next page, if there is one.
+        cursor?: Option<String> =
+            cursors.next(&page.locks, page.more, |last| LastLock::of(last, order)),
+    }
 }
 
 impl PartBody {
     /// Empty for a single lock, since the grant names it already.
     fn all_of(parts: &Parts) -> Vec<Self> {
-        let part = |part: &Part| Self {
-            lock: part.key.to_string(),
-            mode: ModeBody::of(part.mode),
-        };
         let many = parts.count() > 1;
-        parts.iter().filter(|_| many).map(part).collect()
+        parts.iter().filter(|_| many).map(Self::of).collect()
     }
 }
 
-#[expect(
-    clippy::trivially_copy_pass_by_ref,
-    reason = "serde hands in references"
-)]
-const fn is_zero(number: &u8) -> bool {
-    *number == 0
+/// The time that each renewal restarts.
+const fn ttl_of(grant: &Grant) -> Option<u64> {
+    match grant.life {
+        Life::Lease { ttl_ms } => Some(ttl_ms),
+        Life::Static | Life::Fixed { .. } | Life::Session => None,
+    }
 }
 
-impl<'a> GrantBody<'a> {
-    pub(crate) fn of(grant: &'a Grant, token: &TokenText) -> Self {
-        let ttl_ms = match grant.life {
-            Life::Lease { ttl_ms } => Some(ttl_ms),
-            Life::Static | Life::Fixed { .. } | Life::Session => None,
-        };
-        Self {
-            lock: grant.key().to_string(),
-            token: token.to_string(),
-            fence: grant.fence.get(),
-            ttl_ms,
-            holder: String::from_utf8_lossy(&grant.holder),
-            session: grant.session.map(SessionId::to_hex),
-            entered: entered_of(grant.entered),
-            all: PartBody::all_of(&grant.parts),
-            // The first answer needs no remaining time, since `ttl_ms` is the same, unless the
-            // grant continues with less.
-            remaining_ms: grant
-                .remaining_ms
-                .filter(|left| grant.replayed || ttl_ms.is_none_or(|ttl_ms| *left < ttl_ms)),
-            replayed: grant.replayed,
-            warnings: grant.warnings().map(Cow::Borrowed).collect(),
-        }
-    }
+/// The first answer needs no remaining time, since `ttl_ms` is the same, unless the grant continues
+/// with less.
+fn remaining_of(grant: &Grant) -> Option<u64> {
+    let is_less = |left: u64| ttl_of(grant).is_none_or(|ttl_ms| left < ttl_ms);
+    grant
+        .remaining_ms
+        .filter(|left| grant.replayed || is_less(*left))
 }
 
 /// The number of entries. Zero means that the grant is not re-entrant, or has ended.
@@ -131,17 +227,6 @@ pub(crate) fn granted(
     response
 }
 
-/// A claim that waits.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct TicketBody {
-    ticket: String,
-    /// The position in the queue. The first one is 1.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    position: Option<u64>,
-    /// Whether the queue entry stays for a retry. If not, the claim is cancelled now.
-    kept: bool,
-}
-
 /// The claim still waits. If the client sent no key, it cannot ask for the ticket again, so the
 /// entry does not stay.
 pub(crate) fn accepted(
@@ -150,225 +235,8 @@ pub(crate) fn accepted(
     is_kept: bool,
     slot: Slot,
 ) -> Response {
-    let body = TicketBody {
-        ticket: ticket.to_string(),
-        position,
-        kept: is_kept,
-    };
+    let body = TicketBody::of(ticket, position, is_kept);
     document(StatusCode::ACCEPTED, JSON, Some(slot), &body)
-}
-
-/// A renewed grant.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct RenewedBody {
-    lock: String,
-    fence: u64,
-    /// The time to live from now on.
-    ttl_ms: u64,
-    /// An operator has revoked the grant, and it ends after this time.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    revoked_ms: Option<u64>,
-    /// Warnings about the request.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    warnings: Vec<String>,
-}
-
-/// The grant was renewed. If an operator has revoked it, it still ends when the operator said.
-pub(crate) fn renewed(
-    key: &Key,
-    fence: Fence,
-    (ttl_ms, revoked_ms): (u64, Option<u64>),
-    warnings: Vec<String>,
-    slot: Slot,
-) -> Response {
-    let body = RenewedBody {
-        lock: key.to_string(),
-        fence: fence.get(),
-        ttl_ms,
-        revoked_ms,
-        warnings,
-    };
-    ok(slot, &body)
-}
-
-/// A grant with other modes.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct ConvertedBody {
-    lock: String,
-    fence: u64,
-    #[serde(flatten)]
-    mode: ModeBody,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    all: Vec<PartBody>,
-}
-
-/// The grant continues with the requested modes.
-pub(crate) fn converted(parts: &Parts, fence: Fence, slot: Slot) -> Response {
-    let first = parts.first();
-    let body = ConvertedBody {
-        lock: first.key.to_string(),
-        fence: fence.get(),
-        mode: ModeBody::of(first.mode),
-        all: PartBody::all_of(parts),
-    };
-    ok(slot, &body)
-}
-
-/// A released grant, or one from which an entry was removed.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct ReleasedBody {
-    lock: String,
-    fence: u64,
-    /// The grant had ended before.
-    already: bool,
-    /// How many entries of the session remain.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    entered: Option<u32>,
-}
-
-/// The grant has ended, or has one entry less.
-pub(crate) fn released(
-    key: &Key,
-    fence: Fence,
-    (already, entered): (bool, u32),
-    slot: Slot,
-) -> Response {
-    let body = ReleasedBody {
-        lock: key.to_string(),
-        fence: fence.get(),
-        already,
-        entered: entered_of(entered),
-    };
-    ok(slot, &body)
-}
-
-/// The state of a lock.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct LockBody<'a> {
-    lock: String,
-    #[schemars(extend("enum" = ["free", "kept", "delayed", "held"]))]
-    state: &'static str,
-    holders: Vec<HolderBody<'a>>,
-    /// Holders that lost the lock, while no other client may have it yet.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    lost: Vec<BlockerBody<'a>>,
-    /// The first 100 entries of the queue.
-    waiters: Vec<WaiterBody<'a>>,
-    /// The length of the queue.
-    waiting: u64,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    written: Option<CardBody<'a>>,
-    /// The highest fence that has passed the gate, if the lock has one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    gate: Option<u64>,
-}
-
-/// The highest fence that has passed a gate. Zero stands for none.
-pub(crate) fn gate_of(gate: Fence) -> Option<u64> {
-    (gate > Fence::default()).then(|| gate.get())
-}
-
-/// A holder of a lock.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct HolderBody<'a> {
-    holder: Cow<'a, str>,
-    #[serde(flatten)]
-    mode: ModeBody,
-    fence: u64,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    session: Option<String>,
-    held_ms: u64,
-    /// The time until the grant expires. null if it never does.
-    remaining_ms: Option<u64>,
-    /// An operator has revoked the grant, and it ends after this time.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    revoked_ms: Option<u64>,
-    /// How often the session has entered a re-entrant grant.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    entered: Option<u32>,
-    /// The other locks of the same claim, which end with this one.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    others: Vec<String>,
-}
-
-/// A claim that waits for a lock.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct WaiterBody<'a> {
-    holder: Cow<'a, str>,
-    #[serde(flatten)]
-    mode: ModeBody,
-    ticket: String,
-    waiting_ms: u64,
-    #[serde(skip_serializing_if = "is_zero")]
-    priority: u8,
-}
-
-impl<'a> LockBody<'a> {
-    fn of(view: &'a LockView) -> Self {
-        let card = view.card.as_ref();
-        Self {
-            lock: view.key.to_string(),
-            state: match (&*view.holders, &*view.delays) {
-                ([], []) if view.waiting > 0 => "kept",
-                ([], []) => "free",
-                ([], _) => "delayed",
-                _ => "held",
-            },
-            holders: view.holders.iter().map(HolderBody::of).collect(),
-            lost: view.delays.iter().map(BlockerBody::of).collect(),
-            waiters: view.waiters.iter().map(WaiterBody::of).collect(),
-            waiting: view.waiting,
-            written: card
-                .filter(|card| card.version > Version::default())
-                .map(CardBody::of),
-            gate: card.and_then(|card| gate_of(card.gate)),
-        }
-    }
-}
-
-impl<'a> HolderBody<'a> {
-    fn of(view: &'a HolderView) -> Self {
-        Self {
-            holder: String::from_utf8_lossy(&view.holder),
-            mode: ModeBody::of(view.mode),
-            fence: view.fence.get(),
-            session: view.session.map(SessionId::to_hex),
-            held_ms: view.held_ms,
-            remaining_ms: view.remaining_ms,
-            revoked_ms: view.revoked_ms,
-            entered: entered_of(view.entered),
-            others: view.others.iter().map(ToString::to_string).collect(),
-        }
-    }
-}
-
-impl<'a> WaiterBody<'a> {
-    pub(crate) fn of(view: &'a WaiterView) -> Self {
-        Self {
-            holder: String::from_utf8_lossy(&view.holder),
-            mode: ModeBody::of(view.mode),
-            ticket: view.ticket.to_string(),
-            waiting_ms: view.waiting_ms,
-            priority: view.priority,
-        }
-    }
-}
-
-/// The version of the data on a lock after a change.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct WrittenBody {
-    lock: String,
-    /// The version that the next writer has to name.
-    version: String,
-}
-
-/// The data was written.
-pub(crate) fn written(key: &Key, version: Version, slot: Slot) -> Response {
-    let body = WrittenBody {
-        lock: key.to_string(),
-        version: version.to_string(),
-    };
-    ok(slot, &body)
 }
 
 /// The state of a lock, with the fence of its holder as the `ETag`. A lock with several holders has
@@ -379,23 +247,4 @@ pub(crate) fn lock(view: &LockView, slot: Slot) -> Response {
         [holder] => tagged(response, holder.fence.get()),
         _ => response,
     }
-}
-
-/// A page of locks.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct LocksBody<'a> {
-    locks: Vec<LockBody<'a>>,
-    /// The cursor of the next page, if there is one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    cursor: Option<String>,
-}
-
-/// A page of locks, with the cursor of the next one.
-pub(crate) fn locks(page: &Page, order: &Order, cursors: &Cursors, slot: Slot) -> Response {
-    let last = page.locks.last().filter(|_| page.more);
-    let body = LocksBody {
-        locks: page.locks.iter().map(LockBody::of).collect(),
-        cursor: last.map(|last| cursors.after(LastLock::of(last, order))),
-    };
-    ok(slot, &body)
 }

@@ -1,10 +1,9 @@
 //! Reads and changes the shared configuration.
 
 use crate::context::{Context, refused, unexpected};
-use crate::document::{ok, tagged};
+use crate::document::{documents, ok, tagged};
 use crate::problem::{Answered, Problem};
 use axum::response::Response;
-use schemars::JsonSchema;
 use serde::Serialize;
 use tenure_core::config::{Change, ConfigVersion, Shared};
 use tenure_core::ids::Slot;
@@ -14,19 +13,11 @@ use tenure_core::node::input::{Admin, Ask, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::time::ClusterTime;
 
-/// The version that a change has made.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct MarkBody {
-    change: u64,
-    hash: String,
-}
-
-impl MarkBody {
-    pub(crate) fn of(mark: ConfigVersion) -> Self {
-        Self {
-            change: mark.change.get(),
-            hash: hash(mark),
-        }
+documents! {
+    /// The version that a change has made.
+    struct MarkBody of(mark: ConfigVersion) {
+        change: u64 = mark.change.get(),
+        hash: String = hash(mark),
     }
 }
 

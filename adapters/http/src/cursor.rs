@@ -30,9 +30,15 @@ impl Cursors {
         Ok(Self(format!("{mark:08x}-")))
     }
 
-    /// The cursor after this entry.
-    pub(crate) fn after(&self, last: impl Display) -> String {
-        format!("{}{last}", self.0)
+    /// The cursor after the last entry of `page`, if there are `more`. `name` identifies an entry.
+    pub(crate) fn next<T, N: Display>(
+        &self,
+        page: &[T],
+        more: bool,
+        name: impl Fn(&T) -> N,
+    ) -> Option<String> {
+        let last = page.last().filter(|_| more)?;
+        Some(format!("{}{}", self.0, name(last)))
     }
 
     /// The entry after which the page begins. None for the first page.

@@ -3,19 +3,53 @@
 use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::Response;
-use schemars::JsonSchema;
 use serde::Serialize;
 use std::borrow::Cow;
 use std::time::Duration;
-use tenure_core::ids::Slot;
+use tenure_core::ids::{Fence, Slot};
 use tenure_core::machine::answer::Blocker;
 use tenure_core::machine::command::Mode;
+use tenure_core::query::Claim;
 
 pub(crate) const JSON: HeaderValue = HeaderValue::from_static("application/json");
 pub(crate) const PROBLEM: HeaderValue = HeaderValue::from_static("application/problem+json");
 pub(crate) const NO_STORE: HeaderValue = HeaderValue::from_static("no-store");
 /// The header with the position in the log at which the answer is true.
 const LOCK_INDEX: HeaderName = HeaderName::from_static("lock-index");
+
+/// Defines the structs of documents. Their doc comments are the descriptions in `/openapi.json`.
+///
+/// A field `name?: Type` is left out if it is none, empty, false or zero. A struct with `of(inputs)`
+/// gets this constructor, in which each field has the value after its `=`, or the input of its name.
+macro_rules! documents {
+    ($(
+        $(#[$meta:meta])*
+        struct $name:ident $(<$life:lifetime>)? $(of $inputs:tt)? {$(
+            $(#[$field_meta:meta])*
+            // `$optional` is always empty: only a group with a variable can be repeated below.
+            $field:ident $(? $($optional:lifetime)?)?: $type:ty $(= $value:expr)?,
+        )*}
+    )*) => {$(
+        #[derive(PartialEq, schemars::JsonSchema, serde::Serialize)]
+        $(#[$meta])*
+        pub(crate) struct $name $(<$life>)? {$(
+            $(#[$field_meta])*
+            $($($optional)? #[serde(skip_serializing_if = "crate::document::is_default")])?
+            $field: $type,
+        )*}
+
+        documents!(@constructor $name $(<$life>)? $(of $inputs)? { $($field $(: $value)?),* });
+    )*};
+    (@constructor $name:ident $(<$life:lifetime>)? of $inputs:tt $fields:tt) => {
+        impl $(<$life>)? $name $(<$life>)? {
+            pub(crate) fn of $inputs -> Self {
+                Self $fields
+            }
+        }
+    };
+    (@constructor $name:ident $(<$life:lifetime>)? { $($fields:tt)* }) => {};
+}
+pub(crate) use documents;
 
 /// A document of type `kind`, true at `slot`. It describes the current state or contains secrets,
 /// so no cache may store it.
@@ -66,27 +100,62 @@ pub(crate) fn labelled(mut response: Response, is_stale: bool) -> Response {
     response
 }
 
-#[expect(
-    clippy::trivially_copy_pass_by_ref,
-    reason = "serde hands in references"
-)]
-pub(crate) const fn is_false(flag: &bool) -> bool {
-    !*flag
+pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+/// A name that a client chose, which need not be UTF-8.
+pub(crate) fn lossy(name: &[u8]) -> Cow<'_, str> {
+    String::from_utf8_lossy(name)
+}
+
+pub(crate) fn texts(all: &[impl ToString]) -> Vec<String> {
+    all.iter().map(ToString::to_string).collect()
+}
+
+/// The number of a fence. Zero stands for none.
+pub(crate) fn nonzero(fence: Fence) -> Option<u64> {
+    (fence > Fence::default()).then(|| fence.get())
+}
+
+/// The fence of a claim that holds its lock.
+pub(crate) const fn fence_of(claim: Claim) -> Option<u64> {
+    match claim {
+        Claim::Grant(fence) => Some(fence.get()),
+        Claim::Ticket(_) => None,
+    }
+}
+
+/// The ticket of a claim that waits.
+pub(crate) fn ticket_of(claim: Claim) -> Option<String> {
+    match claim {
+        Claim::Grant(_) => None,
+        Claim::Ticket(ticket) => Some(ticket.to_string()),
+    }
 }
 
 pub(crate) fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-// The mode of a lock, as part of a holder, a waiter or a claim. This is no `///` comment, since
-// that would replace the descriptions of those in the schema.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct ModeBody {
-    mode: &'static str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    permits: Option<u32>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    capacity: Option<u32>,
+documents! {
+    // The mode of a lock, as part of a holder, a waiter or a claim. This is no `///` comment, since
+    // that would replace the descriptions of those in the schema.
+    struct ModeBody {
+        mode: &'static str,
+        permits?: Option<u32>,
+        capacity?: Option<u32>,
+    }
+
+    /// A holder that blocks a claim, or one that lost a lock which is not free yet.
+    struct BlockerBody<'a> of(blocker: &'a Blocker) {
+        holder: Cow<'a, str> = lossy(&blocker.holder),
+        #[serde(flatten)]
+        mode: ModeBody = ModeBody::of(blocker.mode),
+        fence: u64 = blocker.fence.get(),
+        /// The holder lost the lock, and no other client gets it for this time.
+        lock_delay_remaining_ms?: Option<u64> = blocker.delay_ms,
+    }
 }
 
 impl ModeBody {
@@ -104,29 +173,6 @@ impl ModeBody {
             mode: mode.name(),
             permits,
             capacity,
-        }
-    }
-}
-
-/// A holder that blocks a claim, or one that lost a lock which is not free yet.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct BlockerBody<'a> {
-    holder: Cow<'a, str>,
-    #[serde(flatten)]
-    mode: ModeBody,
-    fence: u64,
-    /// The holder lost the lock, and no other client gets it for this time.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    lock_delay_remaining_ms: Option<u64>,
-}
-
-impl<'a> BlockerBody<'a> {
-    pub(crate) fn of(blocker: &'a Blocker) -> Self {
-        Self {
-            holder: String::from_utf8_lossy(&blocker.holder),
-            mode: ModeBody::of(blocker.mode),
-            fence: blocker.fence.get(),
-            lock_delay_remaining_ms: blocker.delay_ms,
         }
     }
 }

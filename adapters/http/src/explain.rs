@@ -4,13 +4,13 @@
 //! have, and that ends the request. So every request that changes something can be explained,
 //! without code of its own.
 
-use crate::document::{BlockerBody, ok};
+use crate::document::{BlockerBody, documents, ok};
 use axum::http::request::Parts;
 use axum::http::uri::PathAndQuery;
 use axum::http::{Method, Uri};
 use axum::response::Response;
-use serde::Serialize;
 use tenure_core::ids::Slot;
+use tenure_core::machine::answer::{Blocker, Refusal};
 use tenure_core::node::input::Ask;
 use tenure_core::query::DryRun;
 use tenure_core::wire::codes;
@@ -52,17 +52,19 @@ pub(crate) fn instead_of(ask: Ask) -> Ask {
     }
 }
 
-#[derive(Serialize)]
-struct ForecastBody<'a> {
-    would: &'static str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    position: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    code: Option<&'static str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    detail: Option<String>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    holders: Vec<BlockerBody<'a>>,
+documents! {
+    struct ForecastBody<'a> of(
+        would: &'static str,
+        position: Option<u64>,
+        refusal: Option<&Refusal>,
+        by: &'a [Blocker],
+    ) {
+        would: &'static str,
+        position?: Option<u64>,
+        code?: Option<&'static str> = refusal.map(|refusal| codes::of_refusal(refusal).name),
+        detail?: Option<String> = refusal.map(Refusal::to_string),
+        holders?: Vec<BlockerBody<'a>> = by.iter().map(BlockerBody::of).collect(),
+    }
 }
 
 /// The result that a request would have.
@@ -73,14 +75,8 @@ pub(crate) fn forecast(forecast: DryRun, slot: Slot) -> Response {
         DryRun::Do { ends } => ("do", None, None, ends),
         DryRun::Fail(refusal) => ("fail", None, Some(refusal.clone()), refusal.into_holders()),
     };
-    let body = ForecastBody {
-        would,
-        position,
-        code: refusal
-            .as_ref()
-            .map(|refusal| codes::of_refusal(refusal).name),
-        detail: refusal.map(|refusal| refusal.to_string()),
-        holders: by.iter().map(BlockerBody::of).collect(),
-    };
-    ok(slot, &body)
+    ok(
+        slot,
+        &ForecastBody::of(would, position, refusal.as_ref(), &by),
+    )
 }

@@ -1,10 +1,8 @@
 //! Error documents (RFC 9457), with the codes of all protocols.
 
-use crate::document::{BlockerBody, PROBLEM, document};
+use crate::document::{BlockerBody, PROBLEM, document, documents};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use schemars::JsonSchema;
-use serde::Serialize;
 use std::borrow::Cow;
 use std::sync::Arc;
 use tenure_core::ids::{Slot, TraceId};
@@ -43,42 +41,36 @@ pub(crate) struct Document {
     allow: Option<HeaderValue>,
 }
 
-/// The description of an error (RFC 9457).
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct ProblemBody<'a> {
-    r#type: String,
-    title: String,
-    status: u16,
-    /// The error, for people.
-    detail: &'a str,
-    /// The error, for programs. The codes are the same in all protocols.
-    #[schemars(extend("enum" = codes::ALL.iter().map(|code| code.name).collect::<Vec<_>>()))]
-    code: &'static str,
-    /// Whether the same request may succeed later.
-    retryable: bool,
-    /// Whether anything changed. `unknown`: a retry with the same `Idempotency-Key` tells.
-    #[schemars(extend("enum" = ["not_applied", "unknown", "applied"]))]
-    outcome: &'static str,
-    /// The parameter, header or part of the request that is wrong.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    field: Option<&'a str>,
-    /// The holders that block the request.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    holders: Vec<BlockerBody<'a>>,
-    /// The last known position in the queue.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    position: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    capacity: Option<u32>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    gate: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    version: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    retry_after_ms: Option<u64>,
-    /// The ID of the failed request in the log.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    request: Option<String>,
+documents! {
+    /// The description of an error (RFC 9457).
+    struct ProblemBody<'a> of(error: &'a Document, request: Option<TraceId>) {
+        r#type: String = format!("urn:tenure:problem:{}", error.code.name),
+        title: String = error.code.name.replace('-', " "),
+        status: u16 = error.status.as_u16(),
+        /// The error, for people.
+        detail: &'a str = &error.detail,
+        /// The error, for programs. The codes are the same in all protocols.
+        #[schemars(extend("enum" = codes::ALL.iter().map(|code| code.name).collect::<Vec<_>>()))]
+        code: &'static str = error.code.name,
+        /// Whether the same request may succeed later.
+        retryable: bool = error.code.retryable,
+        /// Whether anything changed. `unknown`: a retry with the same `Idempotency-Key` tells.
+        #[schemars(extend("enum" = ["not_applied", "unknown", "applied"]))]
+        outcome: &'static str = error.code.outcome.name(),
+        /// The parameter, header or part of the request that is wrong.
+        field?: Option<&'a str> = error.field.as_deref(),
+        /// The holders that block the request.
+        holders?: Vec<BlockerBody<'a>> = error.holders.iter().map(BlockerBody::of).collect(),
+        /// The last known position in the queue.
+        position?: Option<u64> = error.position,
+        capacity?: Option<u32> = error.capacity,
+        gate?: Option<u64> = error.gate,
+        version?: Option<&'a str> = error.version.as_deref(),
+        retry_after_ms?: Option<u64> =
+            error.is_worth_a_wait().then_some(u64::from(RETRY_AFTER_S) * 1_000),
+        /// The ID of the failed request in the log.
+        request?: Option<String> = request.map(|request| request.to_string()),
+    }
 }
 
 /// The HTTP status of a code. A held lock is 423 and never 408, because proxies retry that by
@@ -162,6 +154,14 @@ impl Document {
 
     pub(crate) const fn code(&self) -> Code {
         self.code
+    }
+
+    fn is_worth_a_wait(&self) -> bool {
+        [
+            StatusCode::TOO_MANY_REQUESTS,
+            StatusCode::SERVICE_UNAVAILABLE,
+        ]
+        .contains(&self.status)
     }
 
     /// Whether the cause is the server, and not the request or the lock.
@@ -399,31 +399,10 @@ impl IntoResponse for Problem {
 impl Document {
     /// The response, for a request with this ID in the log.
     pub(crate) fn response(&self, request: Option<TraceId>) -> Response {
-        let code = self.code;
-        let is_worth_a_wait = matches!(
-            self.status,
-            StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE
-        );
-        let body = ProblemBody {
-            r#type: format!("urn:tenure:problem:{}", code.name),
-            title: code.name.replace('-', " "),
-            status: self.status.as_u16(),
-            detail: &self.detail,
-            code: code.name,
-            retryable: code.retryable,
-            outcome: code.outcome.name(),
-            field: self.field.as_deref(),
-            holders: self.holders.iter().map(BlockerBody::of).collect(),
-            position: self.position,
-            capacity: self.capacity,
-            gate: self.gate,
-            version: self.version.as_deref(),
-            retry_after_ms: is_worth_a_wait.then_some(u64::from(RETRY_AFTER_S) * 1_000),
-            request: request.map(|request| request.to_string()),
-        };
+        let body = ProblemBody::of(self, request);
         let mut response = document(self.status, PROBLEM, self.slot, &body);
         let headers = response.headers_mut();
-        if is_worth_a_wait {
+        if self.is_worth_a_wait() {
             headers.insert(header::RETRY_AFTER, RETRY_AFTER_S.into());
         }
         if self.status == StatusCode::UNAUTHORIZED {

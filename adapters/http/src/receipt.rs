@@ -8,10 +8,9 @@
 //! The signing key is derived from the token key. So there is no other secret to distribute, and
 //! all servers sign with the same key.
 
-use crate::document::ModeBody;
+use crate::document::{ModeBody, documents, lossy};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use schemars::JsonSchema;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 use std::borrow::Cow;
@@ -34,68 +33,52 @@ pub(crate) struct ReceiptSigner {
     head: String,
 }
 
-#[derive(Clone, JsonSchema, Serialize)]
-struct Jwk {
-    kty: &'static str,
-    crv: &'static str,
-    x: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    kid: Option<String>,
-}
-
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct KeySet<'a> {
-    keys: Vec<&'a Jwk>,
-}
-
-impl<'a> KeySet<'a> {
-    /// The keys with which receipts are signed.
-    pub(crate) fn of(notaries: &'a [ReceiptSigner]) -> Self {
-        let keys = notaries.iter().map(|signer| &signer.jwk);
-        Self {
-            keys: keys.collect(),
-        }
+documents! {
+    #[derive(Clone)]
+    struct Jwk of(key: &PublicKey) {
+        kty: &'static str = "OKP",
+        crv: &'static str = "Ed25519",
+        x: String = URL_SAFE_NO_PAD.encode(key.0),
+        kid?: Option<String> = None,
     }
-}
 
-#[derive(Serialize)]
-struct Head<'a> {
-    alg: &'static str,
-    typ: &'static str,
-    kid: &'a str,
-}
+    struct KeySet<'a> of(notaries: &'a [ReceiptSigner]) {
+        keys: Vec<&'a Jwk> = notaries.iter().map(|signer| &signer.jwk).collect(),
+    }
 
-#[derive(Serialize)]
-struct Claims<'a> {
-    iss: String,
-    sub: Cow<'a, str>,
-    iat: u64,
-    exp: u64,
-    zone: &'a str,
-    lock: String,
-    fence: u64,
-    #[serde(flatten)]
-    mode: ModeBody,
-    /// The key that the bearer of the receipt must prove to have (RFC 7800).
-    #[serde(skip_serializing_if = "Option::is_none")]
-    cnf: Option<Confirmation>,
-}
+    struct Head<'a> of(kid: &'a str) {
+        alg: &'static str = "EdDSA",
+        typ: &'static str = "JWT",
+        kid: &'a str,
+    }
 
-#[derive(Serialize)]
-struct Confirmation {
-    jwk: Jwk,
+    struct Claims<'a> of(
+        shared: &'a Shared,
+        zone: ZoneId,
+        verdict: &Verdict,
+        held: &'a HolderView,
+        bound: Option<&PublicKey>,
+        now: Duration,
+    ) {
+        iss: String = format!("urn:tenure:cluster:{}", shared.cluster()),
+        sub: Cow<'a, str> = lossy(&held.holder),
+        iat: u64 = now.as_secs(),
+        exp: u64 = (now + life_of(held)).as_secs(),
+        zone: &'a str = shared.zones().get(&zone).map_or("", |zone| &zone.name),
+        lock: String = verdict.key.to_string(),
+        fence: u64 = verdict.fence.get(),
+        #[serde(flatten)]
+        mode: ModeBody = ModeBody::of(held.mode),
+        /// The key that the bearer of the receipt must prove to have (RFC 7800).
+        cnf?: Option<Confirmation> = bound.map(|key| Confirmation { jwk: Jwk::of(key) }),
+    }
+
+    struct Confirmation {
+        jwk: Jwk,
+    }
 }
 
 impl Jwk {
-    fn of(key: &PublicKey) -> Self {
-        Self {
-            kty: "OKP",
-            crv: "Ed25519",
-            x: URL_SAFE_NO_PAD.encode(key.0),
-            kid: None,
-        }
-    }
-
     /// The ID of the key: a standard hash, which is the same everywhere (RFC 7638).
     fn thumbprint(&self) -> String {
         let form = format!(r#"{{"crv":"Ed25519","kty":"OKP","x":"{}"}}"#, self.x);
@@ -110,21 +93,11 @@ impl ReceiptSigner {
     }
 
     pub(crate) fn new(key: PrivateKey) -> Self {
-        let jwk = Jwk::of(&key.public());
+        let mut jwk = Jwk::of(&key.public());
         let kid = jwk.thumbprint();
-        let head = Head {
-            alg: "EdDSA",
-            typ: "JWT",
-            kid: &kid,
-        };
-        Self {
-            head: part(&head),
-            jwk: Jwk {
-                kid: Some(kid),
-                ..jwk
-            },
-            key,
-        }
+        let head = part(&Head::of(&kid));
+        jwk.kid = Some(kid);
+        Self { key, jwk, head }
     }
 
     /// The receipt of a grant that holds, for a client that showed its token. The token may be
@@ -135,19 +108,7 @@ impl ReceiptSigner {
         (verdict, held): (&Verdict, &HolderView),
         bound: Option<&PublicKey>,
     ) -> String {
-        let now = clock::since_1970();
-        let left = held.remaining_ms.map_or(LIFE_MAX, Duration::from_millis);
-        let claims = Claims {
-            iss: format!("urn:tenure:cluster:{}", shared.cluster()),
-            sub: String::from_utf8_lossy(&held.holder),
-            iat: now.as_secs(),
-            exp: (now + left.min(LIFE_MAX)).as_secs(),
-            zone: shared.zones().get(&zone).map_or("", |zone| &zone.name),
-            lock: verdict.key.to_string(),
-            fence: verdict.fence.get(),
-            mode: ModeBody::of(held.mode),
-            cnf: bound.map(|key| Confirmation { jwk: Jwk::of(key) }),
-        };
+        let claims = Claims::of(shared, zone, verdict, held, bound, clock::since_1970());
         self.signed(&self.head, &part(&claims))
     }
 
@@ -157,6 +118,12 @@ impl ReceiptSigner {
         let signature = self.key.sign_bytes(text.as_bytes());
         format!("{text}.{}", URL_SAFE_NO_PAD.encode(signature.0))
     }
+}
+
+/// How long a receipt for this holder is valid.
+fn life_of(held: &HolderView) -> Duration {
+    let left = held.remaining_ms.map_or(LIFE_MAX, Duration::from_millis);
+    left.min(LIFE_MAX)
 }
 
 fn part(form: &impl Serialize) -> String {

@@ -1,13 +1,11 @@
 //! The servers of the cluster, and which of them leads.
 
 use crate::context::{Context, unexpected};
-use crate::document::ok;
+use crate::document::{documents, ok};
 use crate::params::requests;
 use crate::problem::{Answered, Problem};
-use axum::response::Response;
-use schemars::JsonSchema;
-use serde::Serialize;
-use tenure_core::config::Config;
+use tenure_core::config::{Config, Member};
+use tenure_core::ids::NodeId;
 use tenure_core::node::input::{Admin, Ask};
 use tenure_core::node::output::Reply;
 
@@ -15,33 +13,33 @@ requests! {
     TransferLeader { leader }
 }
 
-/// The servers of the cluster, as one of them knows them.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct ClusterBody<'a> {
-    cluster: String,
-    /// The server that answers.
-    server: u64,
-    leader: Option<u64>,
-    /// The last slot of the log that it has applied.
-    applied: u64,
-    /// The digest of its state at that slot, which is the same at every server. null if the server
-    /// keeps no locks.
-    digest: Option<String>,
-    servers: Vec<NodeBody<'a>>,
+documents! {
+    /// The servers of the cluster, as one of them knows them.
+    struct ClusterBody<'a> {
+        cluster: String,
+        /// The server that answers.
+        server: u64,
+        leader: Option<u64>,
+        /// The last slot of the log that it has applied.
+        applied: u64,
+        /// The digest of its state at that slot, which is the same at every server. null if the server
+        /// keeps no locks.
+        digest: Option<String>,
+        servers: Vec<NodeBody<'a>>,
+    }
+
+    /// One server.
+    struct NodeBody<'a> of(member: &'a Member, leader: Option<NodeId>) {
+        id: u64 = member.node.get(),
+        http: &'a str = &member.http,
+        client: &'a str = &member.client,
+        location: &'a str = &member.location,
+        leader: bool = leader == Some(member.node),
+    }
 }
 
-/// One server.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct NodeBody<'a> {
-    id: u64,
-    http: &'a str,
-    client: &'a str,
-    location: &'a str,
-    leader: bool,
-}
-
-/// The servers of the cluster. None if `reply` is another one.
-pub(crate) fn servers(config: &Config, reply: &Reply) -> Option<Response> {
+/// The node's reply about the servers, as a document.
+pub(crate) fn servers(config: &Config, reply: Reply) -> Answered {
     let Reply::Servers {
         nodes,
         leader,
@@ -49,18 +47,11 @@ pub(crate) fn servers(config: &Config, reply: &Reply) -> Option<Response> {
         digest,
     } = reply
     else {
-        return None;
+        return Err(unexpected(reply));
     };
     let members = config.members().iter();
-    let servers = members
-        .filter(|member| nodes.contains(&member.node))
-        .map(|member| NodeBody {
-            id: member.node.get(),
-            http: &member.http,
-            client: &member.client,
-            location: &member.location,
-            leader: *leader == Some(member.node),
-        });
+    let servers = members.filter(|member| nodes.contains(&member.node));
+    let servers = servers.map(|member| NodeBody::of(member, leader));
     let body = ClusterBody {
         cluster: config.cluster().to_string(),
         server: config.me().get(),
@@ -69,12 +60,12 @@ pub(crate) fn servers(config: &Config, reply: &Reply) -> Option<Response> {
         digest: config.takes_clients().then(|| format!("{digest:016x}")),
         servers: servers.collect(),
     };
-    Some(ok(*applied, &body))
+    Ok(ok(applied, &body))
 }
 
 pub(crate) async fn show(context: Context, _: Box<()>) -> Answered {
     let reply = context.read(Ask::Servers).await?;
-    servers(&context.config(), &reply).ok_or_else(|| unexpected(reply))
+    servers(&context.config(), reply)
 }
 
 /// Asks another server to lead: the fittest one, unless the request names it.
@@ -85,5 +76,5 @@ pub(crate) async fn transfer_leader(context: Context, fields: Box<TransferLeader
         return Err(Problem::bad_value("to", "expected the id of a member"));
     }
     let reply = context.read(Ask::Admin(Admin::HandOver { to })).await?;
-    servers(&context.config(), &reply).ok_or_else(|| unexpected(reply))
+    servers(&context.config(), reply)
 }

@@ -2,19 +2,20 @@
 
 use crate::configure::{hash, is_alone, marked};
 use crate::context::{Context, unexpected};
-use crate::document::{labelled, millis};
+use crate::document::{documents, labelled, millis};
 use crate::handlers::users::{RightBody, RuleBody};
 use crate::keys::to_hex;
 use crate::params::{Inspect, requests};
 use crate::problem::{Answered, Problem};
-use axum::response::Response;
 use schemars::JsonSchema;
 use serde::Serialize;
+use std::iter::zip;
 use std::num::NonZeroU32;
 use tenure_core::config::{
     Access, AppliedChange, Change, Enforcement, Invite, Member, PlannedRole, Quota, Role, Shared,
+    Zone,
 };
-use tenure_core::ids::Slot;
+use tenure_core::ids::ZoneId;
 use tenure_core::machine::Used;
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
@@ -25,39 +26,98 @@ requests! {
     Policy { members_min, leader_location, rights, by }
 }
 
-/// The configuration that all servers have in common.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct ConfigBody<'a> {
-    cluster: String,
-    /// The number of the last change, which is also the `ETag`.
-    change: u64,
-    hash: String,
-    epoch: u64,
-    members: Vec<MemberBody<'a>>,
-    zones: Vec<ZoneBody<'a>>,
-    members_min: u8,
-    leader_location: &'a str,
-}
+documents! {
+    /// The configuration that all servers have in common.
+    struct ConfigBody<'a> of(shared: &'a Shared, used: &[Used]) {
+        cluster: String = shared.cluster().to_string(),
+        /// The number of the last change, which is also the `ETag`.
+        change: u64 = shared.mark().change.get(),
+        hash: String = hash(shared.mark()),
+        epoch: u64 = shared.epoch().get(),
+        members: Vec<MemberBody<'a>> = MemberBody::all(shared),
+        zones: Vec<ZoneBody<'a>> = zip(shared.zones(), used)
+            .map(|((id, zone), used)| ZoneBody::of(shared, *id, zone, used))
+            .collect(),
+        members_min: u8 = shared.policy().members_min,
+        leader_location: &'a str = &shared.policy().leader_location,
+    }
 
-/// A member of the cluster.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct MemberBody<'a> {
-    id: u64,
-    peer: &'a str,
-    client: &'a str,
-    http: &'a str,
-    location: &'a str,
-    role: &'static str,
-    /// The planned change of this member, if any.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    next: Option<NextBody>,
-    /// The member is drained, and takes no clients.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    drains: bool,
+    /// A member of the cluster.
+    struct MemberBody<'a> of(member: &'a Member) {
+        id: u64 = member.node.get(),
+        peer: &'a str = &member.peer,
+        client: &'a str = &member.client,
+        http: &'a str = &member.http,
+        location: &'a str = &member.location,
+        role: &'static str = role(member.role),
+        /// The planned change of this member, if any.
+        next?: Option<NextBody> = member.next.map(NextBody::of),
+        /// The member is drained, and takes no clients.
+        drains?: bool = false,
+    }
+
+    /// A zone with its limits.
+    struct ZoneBody<'a> of(shared: &Shared, id: ZoneId, zone: &'a Zone, used: &Used) {
+        id: u32 = id.get(),
+        name: &'a str = &zone.name,
+        #[serde(flatten)]
+        quota: QuotaBody = QuotaBody::of(zone.quota),
+        state?: Option<&'static str> =
+            (shared.access(id) != Access::Open).then(|| shared.access(id).name()),
+        rate?: Option<NonZeroU32> = shared.rate(id),
+        used: UsedBody = UsedBody::of(used),
+    }
+
+    /// How much of its quota a zone uses. A lock counts once for each of its holders and waiters.
+    struct UsedBody of(used: &Used) {
+        locks: u64 = used.locks,
+        tickets: u64 = used.tickets,
+        sessions: u64 = used.sessions,
+    }
+
+    struct QuotaBody of(quota: Quota) {
+        locks: Option<u64> = quota.locks,
+        tickets: Option<u64> = quota.tickets,
+        sessions: Option<u64> = quota.sessions,
+    }
+
+    /// The members of the cluster, and the open invitations.
+    struct MembersBody<'a> of(shared: &'a Shared, now: ClusterTime) {
+        epoch: u64 = shared.epoch().get(),
+        members: Vec<MemberBody<'a>> = MemberBody::all(shared),
+        leaving?: Vec<MemberBody<'a>> = shared.leaving().iter().map(MemberBody::of).collect(),
+        invitations?: Vec<InviteBody> = shared.invites().iter()
+            .filter(|invite| invite.until > now)
+            .map(|invite| InviteBody::of(invite, now))
+            .collect(),
+    }
+
+    /// An open invitation.
+    struct InviteBody of(invite: &Invite, now: ClusterTime) {
+        secret_hash: String = to_hex(&invite.secret_hash),
+        role: &'static str = role(invite.role),
+        approve: bool = invite.approve,
+        remaining_ms: u64 = millis(invite.until.since(now)),
+    }
+
+    /// The latest changes, the newest first.
+    struct HistoryBody<'a> of(shared: &'a Shared, now: ClusterTime) {
+        changes: Vec<PastBody<'a>> =
+            shared.history().rev().map(|past| PastBody::of(shared, past, now)).collect(),
+    }
+
+    /// A change in the history.
+    struct PastBody<'a> of(shared: &'a Shared, past: &'a AppliedChange, now: ClusterTime) {
+        change: u64 = past.mark.change.get(),
+        hash: String = hash(past.mark),
+        age_ms: u64 = millis(now.since(past.stamp)),
+        by: &'a str = &past.by,
+        what: ChangeBody<'a> = ChangeBody::of(shared, &past.change),
+    }
 }
 
 /// The change of a member that takes effect when the cluster is ready for it.
-#[derive(JsonSchema, Serialize)]
+#[derive(JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum NextBody {
     Become(&'static str),
@@ -66,73 +126,8 @@ pub(crate) enum NextBody {
     Ask(&'static str),
 }
 
-/// A zone with its limits.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct ZoneBody<'a> {
-    id: u32,
-    name: &'a str,
-    #[serde(flatten)]
-    quota: QuotaBody,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    state: Option<&'static str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    rate: Option<NonZeroU32>,
-    used: UsedBody,
-}
-
-/// How much of its quota a zone uses. A lock counts once for each of its holders and waiters.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct UsedBody {
-    locks: u64,
-    tickets: u64,
-    sessions: u64,
-}
-
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct QuotaBody {
-    locks: Option<u64>,
-    tickets: Option<u64>,
-    sessions: Option<u64>,
-}
-
-/// The members of the cluster, and the open invitations.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct MembersBody<'a> {
-    epoch: u64,
-    members: Vec<MemberBody<'a>>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    leaving: Vec<MemberBody<'a>>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    invitations: Vec<InviteBody>,
-}
-
-/// An open invitation.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct InviteBody {
-    secret_hash: String,
-    role: &'static str,
-    approve: bool,
-    remaining_ms: u64,
-}
-
-/// The latest changes, the newest first.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct HistoryBody<'a> {
-    changes: Vec<PastBody<'a>>,
-}
-
-/// A change in the history.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct PastBody<'a> {
-    change: u64,
-    hash: String,
-    age_ms: u64,
-    by: &'a str,
-    what: ChangeBody<'a>,
-}
-
 /// A change of the configuration.
-#[derive(JsonSchema, Serialize)]
+#[derive(JsonSchema, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum ChangeBody<'a> {
     Member(MemberBody<'a>),
@@ -198,19 +193,6 @@ pub(crate) enum ChangeBody<'a> {
 }
 
 impl<'a> MemberBody<'a> {
-    fn of(member: &'a Member) -> Self {
-        Self {
-            id: member.node.get(),
-            peer: &member.peer,
-            client: &member.client,
-            http: &member.http,
-            location: &member.location,
-            role: role(member.role),
-            next: member.next.map(NextBody::of),
-            drains: false,
-        }
-    }
-
     fn all(shared: &'a Shared) -> Vec<Self> {
         let member = |member: &'a Member| Self {
             drains: shared.drains(member.node),
@@ -237,28 +219,6 @@ pub(crate) const fn role(role: Role) -> &'static str {
         Role::Voter => "voter",
         Role::QuorumOnly => "quorum-only",
         Role::Observer => "observer",
-    }
-}
-
-impl QuotaBody {
-    const fn of(quota: Quota) -> Self {
-        Self {
-            locks: quota.locks,
-            tickets: quota.tickets,
-            sessions: quota.sessions,
-        }
-    }
-}
-
-impl<'a> PastBody<'a> {
-    fn of(shared: &'a Shared, past: &'a AppliedChange, now: ClusterTime) -> Self {
-        Self {
-            change: past.mark.change.get(),
-            hash: hash(past.mark),
-            age_ms: millis(now.since(past.stamp)),
-            by: &past.by,
-            what: ChangeBody::of(shared, &past.change),
-        }
     }
 }
 
@@ -332,44 +292,15 @@ impl<'a> ChangeBody<'a> {
     }
 }
 
-/// The configuration as a document.
-fn config(shared: &Shared, used: &[Used], slot: Slot) -> Response {
-    let zones = shared.zones().iter().zip(used);
-    let zones = zones.map(|((id, zone), used)| {
-        let access = shared.access(*id);
-        ZoneBody {
-            id: id.get(),
-            name: &zone.name,
-            quota: QuotaBody::of(zone.quota),
-            state: (access != Access::Open).then(|| access.name()),
-            rate: shared.rate(*id),
-            used: UsedBody {
-                locks: used.locks,
-                tickets: used.tickets,
-                sessions: used.sessions,
-            },
-        }
-    });
-    let mark = shared.mark();
-    let body = ConfigBody {
-        cluster: shared.cluster().to_string(),
-        change: mark.change.get(),
-        hash: hash(mark),
-        epoch: shared.epoch().get(),
-        members: MemberBody::all(shared),
-        zones: zones.collect(),
-        members_min: shared.policy().members_min,
-        leader_location: &shared.policy().leader_location,
-    };
-    marked(mark, slot, &body)
-}
-
 pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> Answered {
     let is_stale = fields.stale.unwrap_or_default();
     match context.read(Query::Config.ask(is_stale)).await? {
         Reply::Config {
             shared, slot, used, ..
-        } => Ok(labelled(config(&shared, &used, slot), is_stale)),
+        } => {
+            let body = ConfigBody::of(&shared, &used);
+            Ok(labelled(marked(shared.mark(), slot, &body), is_stale))
+        }
         reply => Err(unexpected(reply)),
     }
 }
@@ -377,30 +308,15 @@ pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> Answered {
 pub(crate) async fn show_members(context: Context, fields: Box<Inspect>) -> Answered {
     let is_stale = fields.stale.unwrap_or_default();
     let (shared, slot, now) = context.look_at_config(is_stale).await?;
-    let invites = shared.invites().iter().filter(|it| it.until > now);
-    let invite = |invite: &Invite| InviteBody {
-        secret_hash: to_hex(&invite.secret_hash),
-        role: role(invite.role),
-        approve: invite.approve,
-        remaining_ms: millis(invite.until.since(now)),
-    };
-    let body = MembersBody {
-        epoch: shared.epoch().get(),
-        members: MemberBody::all(&shared),
-        leaving: shared.leaving().iter().map(MemberBody::of).collect(),
-        invitations: invites.map(invite).collect(),
-    };
+    let body = MembersBody::of(&shared, now);
     Ok(labelled(marked(shared.mark(), slot, &body), is_stale))
 }
 
 pub(crate) async fn show_history(context: Context, fields: Box<Inspect>) -> Answered {
     let is_stale = fields.stale.unwrap_or_default();
     let (shared, slot, now) = context.look_at_config(is_stale).await?;
-    let changes = shared.history().rev();
-    let changes = changes.map(|past| PastBody::of(&shared, past, now));
-    let changes = changes.collect();
-    let history = marked(shared.mark(), slot, &HistoryBody { changes });
-    Ok(labelled(history, is_stale))
+    let body = HistoryBody::of(&shared, now);
+    Ok(labelled(marked(shared.mark(), slot, &body), is_stale))
 }
 
 /// A member that has no TLS yet, while others have. Its clients need no API key. In a cluster on one

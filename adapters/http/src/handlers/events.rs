@@ -1,76 +1,45 @@
 //! Past and future events of locks.
 
 use crate::context::{Context, PAGE_DEFAULT, unexpected};
-use crate::document::{ModeBody, is_false, labelled, millis, ok};
+use crate::document::{ModeBody, documents, fence_of, labelled, lossy, millis, ok, ticket_of};
 use crate::params::Events;
 use crate::problem::{Answered, Problem};
 use bytes::Bytes;
-use schemars::JsonSchema;
-use serde::Serialize;
 use std::borrow::Cow;
 use tenure_core::machine::key::{Key, path_prefix};
 use tenure_core::node::input::{Ask, Query, Watch, Watched};
 use tenure_core::node::output::Reply;
-use tenure_core::query::{Claim, EventPage, EventQuery, Scope, Selector, Transition};
+use tenure_core::query::{EventPage, EventQuery, Scope, Selector, Transition};
 use tenure_core::time::ClusterTime;
 use tenure_core::values::Span;
 
-/// Events of locks, the oldest first.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct EventsBody<'a> {
-    events: Vec<EventBody<'a>>,
-    /// The position after these events. A request with this `since` misses none.
-    since: String,
-    /// There were more events in between than this server remembers. Read the current state of the
-    /// locks.
-    #[serde(skip_serializing_if = "is_false")]
-    cut: bool,
-}
+documents! {
+    /// Events of locks, the oldest first.
+    struct EventsBody<'a> of(past: &'a EventPage, now: ClusterTime) {
+        events: Vec<EventBody<'a>> =
+            past.transitions.iter().map(|event| EventBody::of(event, now)).collect(),
+        /// The position after these events. A request with this `since` misses none.
+        since: String = past.upto.to_string(),
+        /// There were more events in between than this server remembers. Read the current state of the
+        /// locks.
+        cut?: bool = past.is_cut,
+    }
 
-/// One event of a lock.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct EventBody<'a> {
-    event: &'static str,
-    lock: String,
-    #[serde(flatten)]
-    mode: ModeBody,
-    holder: Cow<'a, str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    fence: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    ticket: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    lock_delay_ms: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    by: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    reason: Option<&'a str>,
-    /// The position of the event, which can be used as `since`.
-    at: String,
-    age_ms: u64,
-}
-
-impl<'a> EventBody<'a> {
-    pub(super) fn of(event: &'a Transition, now: ClusterTime) -> Self {
-        let (fence, ticket) = match event.claim {
-            Claim::Grant(fence) => (Some(fence.get()), None),
-            Claim::Ticket(ticket) => (None, Some(ticket.to_string())),
-        };
-        let cause = event.cause.as_ref();
-        let by = cause.map(|cause| &*cause.by).filter(|by| !by.is_empty());
-        Self {
-            event: event.what.name(),
-            lock: event.key.to_string(),
-            mode: ModeBody::of(event.mode),
-            holder: String::from_utf8_lossy(&event.holder),
-            fence,
-            ticket,
-            lock_delay_ms: (event.delay_ms > 0).then_some(event.delay_ms),
-            by,
-            reason: cause.map(|cause| &*cause.reason),
-            at: event.moment.to_string(),
-            age_ms: millis(now.since(event.stamp)),
-        }
+    /// One event of a lock.
+    struct EventBody<'a> of(event: &'a Transition, now: ClusterTime) {
+        event: &'static str = event.what.name(),
+        lock: String = event.key.to_string(),
+        #[serde(flatten)]
+        mode: ModeBody = ModeBody::of(event.mode),
+        holder: Cow<'a, str> = lossy(&event.holder),
+        fence?: Option<u64> = fence_of(event.claim),
+        ticket?: Option<String> = ticket_of(event.claim),
+        lock_delay_ms?: Option<u64> = (event.delay_ms > 0).then_some(event.delay_ms),
+        by?: Option<&'a str> = event.cause.as_ref().map(|it| &*it.by).filter(|by| !by.is_empty()),
+        reason?: Option<&'a str> = event.cause.as_ref().map(|cause| &*cause.reason),
+        /// The position of the event, which can be used as `since`.
+        at: String = event.moment.to_string(),
+        age_ms: u64 = millis(now.since(event.stamp)),
     }
 }
 
@@ -114,16 +83,5 @@ pub(super) fn scope(
             prefix: prefix.map_or_else(Bytes::new, path_prefix),
             selector,
         }),
-    }
-}
-
-impl<'a> EventsBody<'a> {
-    fn of(past: &'a EventPage, now: ClusterTime) -> Self {
-        let events = past.transitions.iter();
-        Self {
-            events: events.map(|event| EventBody::of(event, now)).collect(),
-            since: past.upto.to_string(),
-            cut: past.is_cut,
-        }
     }
 }

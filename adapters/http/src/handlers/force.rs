@@ -1,13 +1,11 @@
 //! Requests with which operators take a lock from its holder, or end another client's session.
 
 use crate::context::{Context, refused, unexpected};
-use crate::document::ok;
+use crate::document::{documents, lossy, ok, texts};
 use crate::params::requests;
 use crate::problem::{Answered, Problem};
-use schemars::JsonSchema;
-use serde::Serialize;
 use std::borrow::Cow;
-use tenure_core::ids::Fence;
+use tenure_core::ids::{Fence, SessionId};
 use tenure_core::machine::answer::Answer;
 use tenure_core::machine::command::{self, Cause};
 use tenure_core::machine::key::Key;
@@ -21,29 +19,35 @@ requests! {
     Kill { reason, by, hard }
 }
 
-/// A lock that an operator took, or revoked.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct ForcedBody<'a> {
-    lock: String,
-    fence: u64,
-    /// The grant has ended. If this is false, it will end later.
-    hard: bool,
-    holder: Cow<'a, str>,
-    /// For how long the holder may still believe that it has the lock. null if forever.
-    remaining_ms: Option<u64>,
-    /// The other locks of the same claim, which end with this one.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    others: Vec<String>,
-}
+documents! {
+    /// A lock that an operator took, or revoked.
+    struct ForcedBody<'a> of(
+        key: &Key,
+        fence: Fence,
+        hard: bool,
+        holder: &'a [u8],
+        remaining_ms: Option<u64>,
+        others: &[Key],
+    ) {
+        lock: String = key.to_string(),
+        fence: u64 = fence.get(),
+        /// The grant has ended. If this is false, it will end later.
+        hard: bool,
+        holder: Cow<'a, str> = lossy(holder),
+        /// For how long the holder may still believe that it has the lock. null if forever.
+        remaining_ms: Option<u64>,
+        /// The other locks of the same claim, which end with this one.
+        others?: Vec<String> = texts(others),
+    }
 
-/// A session that an operator ended.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct KilledBody<'a> {
-    session: String,
-    hard: bool,
-    identifier: Cow<'a, str>,
-    /// For how long the client may still believe that it has its locks.
-    remaining_ms: u64,
+    /// A session that an operator ended.
+    struct KilledBody<'a> of(session: SessionId, identifier: &'a [u8], remaining_ms: u64) {
+        session: String = session.to_hex(),
+        hard: bool = true,
+        identifier: Cow<'a, str> = lossy(identifier),
+        /// For how long the client may still believe that it has its locks.
+        remaining_ms: u64,
+    }
 }
 
 /// Asks a holder for its lock, and gives it time to finish.
@@ -84,28 +88,18 @@ async fn take(
         after_ms,
         cause: cause_of(&context, cause)?,
     });
-    match context.decide(context.keyed()?, ask).await? {
-        (
-            Answer::Forced {
-                fence,
-                holder,
-                remaining_ms,
-                hard,
-            },
-            slot,
-        ) => {
-            let body = ForcedBody {
-                lock: key.to_string(),
-                fence: fence.get(),
-                hard,
-                holder: String::from_utf8_lossy(&holder),
-                remaining_ms,
-                others: others.iter().map(ToString::to_string).collect(),
-            };
-            Ok(ok(slot, &body))
-        }
-        (answer, slot) => Err(refused(answer, slot)),
-    }
+    let (answer, slot) = context.decide(context.keyed()?, ask).await?;
+    let Answer::Forced {
+        fence,
+        holder,
+        remaining_ms,
+        hard,
+    } = answer
+    else {
+        return Err(refused(answer, slot));
+    };
+    let body = ForcedBody::of(&key, fence, hard, &holder, remaining_ms, &others);
+    Ok(ok(slot, &body))
 }
 
 /// The other locks of the same claim, which end with this one.
@@ -127,25 +121,17 @@ pub(crate) async fn kill(context: Context, fields: Box<Kill>) -> Answered {
         session: context.session()?,
         cause: cause_of(&context, (fields.by, fields.reason))?,
     });
-    match context.decide(context.keyed()?, ask).await? {
-        (
-            Answer::Killed {
-                session,
-                identifier,
-                remaining_ms,
-            },
-            slot,
-        ) => {
-            let body = KilledBody {
-                session: session.to_hex(),
-                hard: true,
-                identifier: String::from_utf8_lossy(&identifier),
-                remaining_ms,
-            };
-            Ok(ok(slot, &body))
-        }
-        (answer, slot) => Err(refused(answer, slot)),
-    }
+    let (answer, slot) = context.decide(context.keyed()?, ask).await?;
+    let Answer::Killed {
+        session,
+        identifier,
+        remaining_ms,
+    } = answer
+    else {
+        return Err(refused(answer, slot));
+    };
+    let body = KilledBody::of(session, &identifier, remaining_ms);
+    Ok(ok(slot, &body))
 }
 
 /// Requires `hard=true`, by which the operator confirms that the holder may still believe it has

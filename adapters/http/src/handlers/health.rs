@@ -1,15 +1,13 @@
 //! The health of this server, for supervisors and load balancers, and its public data.
 
 use crate::context::{Context, unexpected};
-use crate::document::{NO_STORE, ok, plain};
+use crate::document::{NO_STORE, documents, ok, plain};
 use crate::params::Ignored;
 use crate::problem::{Answered, Problem};
 use crate::receipt::KeySet;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse as _, Response};
 use prometheus::{TEXT_FORMAT, TextEncoder};
-use schemars::JsonSchema;
-use serde::Serialize;
 use std::time::Duration;
 use tenure_core::ids::Slot;
 use tenure_core::machine::command::{Acquire, Life, Mode};
@@ -23,21 +21,20 @@ use tenure_rt::clock;
 /// How long a readiness check may take.
 const READY_PATIENCE: Duration = Duration::from_secs(1);
 
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct HealthBody {
-    status: &'static str,
+documents! {
+    struct HealthBody {
+        status: &'static str,
+    }
 }
 
 /// The process is alive.
 pub(crate) fn healthy() -> Response {
-    let body = HealthBody { status: "ok" };
-    plain(&body)
+    plain(&HealthBody { status: "ok" })
 }
 
 /// This server is ready for requests.
 pub(crate) fn ready(slot: Slot) -> Response {
-    let body = HealthBody { status: "ready" };
-    ok(slot, &body)
+    ok(slot, &HealthBody { status: "ready" })
 }
 
 /// `GET /healthz`: whether the process and its node run. If they do, a restart would not help.

@@ -1,13 +1,13 @@
 //! Locks: take, renew, convert, release, show and list them.
 
-use crate::answers;
+use crate::answers::{self, ConvertedBody, LocksBody, ReleasedBody, RenewedBody};
 use crate::any;
 use crate::caller::has_number;
 use crate::claims::{locks_of, warnings};
 use crate::connected;
 use crate::context::{Context, PAGE_DEFAULT, refused, unexpected};
 use crate::cursor::LastLock;
-use crate::document::labelled;
+use crate::document::{labelled, ok};
 use crate::params::{Claim, ClaimOnOne, Inspect, Lives, requests};
 use crate::problem::{Answered, Problem};
 use bytes::Bytes;
@@ -102,26 +102,17 @@ pub(crate) async fn renew(context: Context, mut fields: Box<Renew>) -> Answered 
         proof: context.proof(fields.token, fields.signature, fields.session)?,
         ttl_ms: fields.ttl.map(lease_ms).transpose()?,
     };
-    match context.decide(Client::None, ask).await? {
-        (
-            Answer::Renewed {
-                fence,
-                ttl_ms,
-                revoked_ms,
-            },
-            slot,
-        ) => {
-            let times = (ttl_ms, revoked_ms);
-            Ok(answers::renewed(
-                &context.key(),
-                fence,
-                times,
-                warnings,
-                slot,
-            ))
-        }
-        (answer, slot) => Err(refused(answer, slot)),
-    }
+    let (answer, slot) = context.decide(Client::None, ask).await?;
+    let Answer::Renewed {
+        fence,
+        ttl_ms,
+        revoked_ms,
+    } = answer
+    else {
+        return Err(refused(answer, slot));
+    };
+    let body = RenewedBody::of(&context.key(), fence, ttl_ms, revoked_ms, warnings);
+    Ok(ok(slot, &body))
 }
 
 /// The new time to live of a renewed grant.
@@ -162,7 +153,7 @@ async fn convert(context: Context, locks: Parts, fields: Box<Renew>) -> Answered
     let key = fields.token.and_then(|token| token.key);
     let mut call = context.call(client, ask)?.bound_to(key);
     match context.first(&mut call).await? {
-        (Answer::Converted { fence }, _, slot) => Ok(answers::converted(&locks, fence, slot)),
+        (Answer::Converted { fence }, _, slot) => Ok(ok(slot, &ConvertedBody::of(&locks, fence))),
         first => {
             let warnings = warnings([("wait", fields.wait)]);
             let waits = (client != Client::None, false);
@@ -180,20 +171,17 @@ pub(crate) async fn release(context: Context, fields: Box<Release>) -> Answered 
     };
     let numbered = (fields.session, fields.seq, fields.done_through);
     let client = context.caller(numbered).await?;
-    match context.decide(client, ask).await? {
-        (
-            Answer::Released {
-                fence,
-                already,
-                entered,
-            },
-            slot,
-        ) => {
-            let ended = (already, entered);
-            Ok(answers::released(&context.key(), fence, ended, slot))
-        }
-        (answer, slot) => Err(refused(answer, slot)),
-    }
+    let (answer, slot) = context.decide(client, ask).await?;
+    let Answer::Released {
+        fence,
+        already,
+        entered,
+    } = answer
+    else {
+        return Err(refused(answer, slot));
+    };
+    let body = ReleasedBody::of(&context.key(), fence, already, entered);
+    Ok(ok(slot, &body))
 }
 
 pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> Answered {
@@ -223,10 +211,10 @@ pub(crate) async fn list(context: Context, fields: Box<Locks>) -> Answered {
     }
     let order = listing.order.clone();
     match context.read(Query::List(listing).ask(is_stale)).await? {
-        Reply::Locks { page, slot, .. } => Ok(labelled(
-            answers::locks(&page, &order, cursors, slot),
-            is_stale,
-        )),
+        Reply::Locks { page, slot, .. } => {
+            let body = LocksBody::of(&page, &order, cursors);
+            Ok(labelled(ok(slot, &body), is_stale))
+        }
         reply => Err(unexpected(reply)),
     }
 }

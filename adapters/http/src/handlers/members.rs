@@ -5,14 +5,11 @@
 
 use crate::configure::{hash, marked};
 use crate::context::{Context, refused};
-use crate::document::{is_false, ok};
+use crate::document::{documents, ok};
 use crate::keys::to_hex;
 use crate::params::{self, ROLES, requests};
 use crate::problem::{Answered, Problem};
 use crate::secure::Secure;
-use axum::response::Response;
-use schemars::JsonSchema;
-use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 use std::io;
 use std::time::Duration;
@@ -43,41 +40,38 @@ const INVITE_MS: u64 = 3_600_000;
 /// How often a join is repeated if other changes of the configuration came first.
 const JOIN_TRIES: usize = 16;
 
-/// A new member.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct NewBody {
-    change: u64,
-    hash: String,
-    id: u64,
-    /// An earlier request had added the member.
-    #[serde(skip_serializing_if = "is_false")]
-    already: bool,
-}
+documents! {
+    /// A new member.
+    struct NewBody of(mark: ConfigVersion, node: NodeId, already: bool) {
+        change: u64 = mark.change.get(),
+        hash: String = hash(mark),
+        id: u64 = node.get(),
+        /// An earlier request had added the member.
+        already?: bool,
+    }
 
-/// An invitation.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct InvitedBody {
-    change: u64,
-    hash: String,
-    /// The secret with which one server may join, once.
-    secret: String,
-}
+    /// An invitation.
+    struct InvitedBody of(mark: ConfigVersion, secret: String) {
+        change: u64 = mark.change.get(),
+        hash: String = hash(mark),
+        /// The secret with which one server may join, once.
+        secret: String,
+    }
 
-/// The data that a server needs for its first start.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct JoinedBody {
-    id: u64,
-    cluster: String,
-    /// Whether an operator must approve the server first.
-    waits: bool,
-    /// The first configuration of the cluster.
-    genesis: String,
-    /// The current configuration.
-    config: String,
-    /// The key of all tokens, which an invited server cannot get in another way. It is sent only
-    /// over TLS.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    token_key: Option<String>,
+    /// The data that a server needs for its first start.
+    struct JoinedBody of(shared: &Shared, node: NodeId, genesis: &[u8], token_key: Option<String>) {
+        id: u64 = node.get(),
+        cluster: String = shared.cluster().to_string(),
+        /// Whether an operator must approve the server first.
+        waits: bool = waits(shared, node),
+        /// The first configuration of the cluster.
+        genesis: String = to_hex(genesis),
+        /// The current configuration.
+        config: String = to_hex(&shared.encode()),
+        /// The key of all tokens, which an invited server cannot get in another way. It is sent only
+        /// over TLS.
+        token_key?: Option<String>,
+    }
 }
 
 /// Adds a member. An operator starts it afterwards.
@@ -154,12 +148,7 @@ pub(crate) async fn invite(context: Context, fields: Box<Invite>) -> Answered {
         ttl_ms: fields.invite_ttl.map_or(INVITE_MS, Span::ms),
     };
     let (mark, slot) = context.change(fields.by, |_| Ok(change)).await?;
-    let body = InvitedBody {
-        change: mark.change.get(),
-        hash: hash(mark),
-        secret,
-    };
-    Ok(marked(mark, slot, &body))
+    Ok(marked(mark, slot, &InvitedBody::of(mark, secret)))
 }
 
 /// Withdraws an invitation.
@@ -227,14 +216,7 @@ pub(crate) async fn join(context: Context, fields: Box<Join>) -> Answered {
             return Err(Problem::missing("secret", detail));
         }
     };
-    let body = JoinedBody {
-        id: node.get(),
-        cluster: shared.cluster().to_string(),
-        waits: waits(&shared, node),
-        genesis: to_hex(&state.genesis),
-        config: to_hex(&shared.encode()),
-        token_key,
-    };
+    let body = JoinedBody::of(&shared, node, &state.genesis, token_key);
     Ok(ok(slot, &body))
 }
 
@@ -292,17 +274,6 @@ fn put_before(
         let made = shared.history().find(|past| past.change == change)?;
         Some((node, made.mark))
     })
-}
-
-/// The answer for a new member.
-fn added(node: NodeId, mark: ConfigVersion, slot: Slot, already: bool) -> Response {
-    let body = NewBody {
-        change: mark.change.get(),
-        hash: hash(mark),
-        id: node.get(),
-        already,
-    };
-    marked(mark, slot, &body)
 }
 
 /// The number for the next new member, which no member ever had.
@@ -428,7 +399,7 @@ async fn put_new(context: Context, fields: Box<NewMember>, old: Option<NodeId>) 
     if !context.explains() {
         let (shared, slot, _) = context.read_config().await?;
         if let Some((node, mark)) = put_before(&shared, old, &member) {
-            return Ok(added(node, mark, slot, true));
+            return Ok(marked(mark, slot, &NewBody::of(mark, node, true)));
         }
     }
     let new = |shared: &Shared| {
@@ -440,7 +411,7 @@ async fn put_new(context: Context, fields: Box<NewMember>, old: Option<NodeId>) 
         Ok(newcomer(old, member.clone()))
     };
     let (mark, slot) = context.change(fields.by, new).await?;
-    Ok(added(member.node, mark, slot, false))
+    Ok(marked(mark, slot, &NewBody::of(mark, member.node, false)))
 }
 
 /// Lets in a server by the secret of its invitation. Until that server votes, a retry gets the same

@@ -11,13 +11,11 @@ use crate::answers::GrantBody;
 use crate::claims::warnings;
 use crate::context::{Context, PAGE_DEFAULT, heard, refused, unexpected};
 use crate::cursor::Cursors;
-use crate::document::{labelled, ok};
+use crate::document::{documents, labelled, lossy, ok, texts};
 use crate::handlers::tickets::WaitingBody;
 use crate::params::{Lives, requests};
 use crate::problem::{Answered, Problem};
 use bytes::Bytes;
-use schemars::JsonSchema;
-use serde::Serialize;
 use std::borrow::Cow;
 use tenure_core::ids::{Fence, SessionId};
 use tenure_core::limits::TTL_MS_DEFAULT;
@@ -36,127 +34,83 @@ requests! {
     InSession { session }
 }
 
-/// A new session.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct OpenedBody<'a> {
-    /// The ID of the session, which is not secret.
-    session: String,
-    /// The secret that proves the session, in the header `Lock-Session`.
-    secret: String,
-    ttl_ms: u64,
-    identifier: Cow<'a, str>,
-    /// Warnings about the request.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    warnings: Vec<String>,
-}
+documents! {
+    /// A new session.
+    struct OpenedBody<'a> of(
+        session: SessionId,
+        secret: Token,
+        ttl_ms: u64,
+        identifier: &'a str,
+        warnings: Vec<String>,
+    ) {
+        /// The ID of the session, which is not secret.
+        session: String = session.to_hex(),
+        /// The secret that proves the session, in the header `Lock-Session`.
+        secret: String = SessionText { session, secret }.to_string(),
+        ttl_ms: u64,
+        identifier: Cow<'a, str> = identifier.into(),
+        /// Warnings about the request.
+        warnings?: Vec<String>,
+    }
 
-/// A session after a keep-alive.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct KeptBody {
-    session: String,
-    ttl_ms: u64,
-    /// Grants that operators took or revoked.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    taken: Vec<TakenBody>,
-}
+    /// A session after a keep-alive.
+    struct KeptBody of(session: SessionId, ttl_ms: u64, taken: &[Taken]) {
+        session: String = session.to_hex(),
+        ttl_ms: u64,
+        /// Grants that operators took or revoked.
+        taken?: Vec<TakenBody> = taken.iter().map(TakenBody::of).collect(),
+    }
 
-/// A grant that an operator took or revoked.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct TakenBody {
-    /// The fence of the grant.
-    fence: u64,
-    /// The time until the grant ends. 0 if it has ended.
-    remaining_ms: u64,
-}
+    /// A grant that an operator took or revoked.
+    struct TakenBody of(taken: &Taken) {
+        /// The fence of the grant.
+        fence: u64 = taken.fence.get(),
+        /// The time until the grant ends. 0 if it has ended.
+        remaining_ms: u64 = taken.remaining_ms,
+    }
 
-/// A closed session.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct ClosedBody {
-    session: String,
-}
+    /// A closed session.
+    struct ClosedBody of(session: SessionId) {
+        session: String = session.to_hex(),
+    }
 
-/// The state of a session, for a client that knows only the secret.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct BelongingsBody<'a> {
-    session: String,
-    identifier: Cow<'a, str>,
-    ttl_ms: u64,
-    remaining_ms: u64,
-    /// A number that no request has used so far.
-    next_seq: u64,
-    grants: Vec<GrantBody<'a>>,
-    tickets: Vec<WaitingBody<'a>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    cursor: Option<String>,
-}
+    /// The state of a session, for a client that knows only the secret.
+    struct BelongingsBody<'a> of(view: &'a SessionContents, tokens: &[Token], cursors: &Cursors) {
+        session: String = view.session.to_hex(),
+        identifier: Cow<'a, str> = lossy(&view.identifier),
+        ttl_ms: u64 = view.ttl_ms,
+        remaining_ms: u64 = view.remaining_ms,
+        /// A number that no request has used so far.
+        next_seq: u64 = view.next.get(),
+        grants: Vec<GrantBody<'a>> = view.grants.iter().zip(tokens).map(with_token).collect(),
+        tickets: Vec<WaitingBody<'a>> = view.waiting.iter().map(WaitingBody::of).collect(),
+        cursor?: Option<String> = cursors.next(&view.grants, view.more, |last| last.fence),
+    }
 
-impl<'a> BelongingsBody<'a> {
-    fn of(of: &'a SessionContents, tokens: &[Token], cursors: &Cursors) -> Self {
-        let grant = |(grant, token): (&'a Grant, &Token)| {
-            let text = TokenText {
-                fence: grant.fence,
-                token: *token,
-                key: None,
-            };
-            GrantBody::of(grant, &text)
-        };
-        let last = of.grants.last().filter(|_| of.more);
-        Self {
-            session: of.session.to_hex(),
-            identifier: String::from_utf8_lossy(&of.identifier),
-            ttl_ms: of.ttl_ms,
-            remaining_ms: of.remaining_ms,
-            next_seq: of.next.get(),
-            grants: of.grants.iter().zip(tokens).map(grant).collect(),
-            tickets: of.waiting.iter().map(WaitingBody::of).collect(),
-            cursor: last.map(|last| cursors.after(last.fence)),
-        }
+    /// A session with some of its locks and tickets.
+    struct SessionBody<'a> of(view: &'a SessionView) {
+        session: String = view.session.to_hex(),
+        identifier: Cow<'a, str> = lossy(&view.identifier),
+        ttl_ms: u64 = view.ttl_ms,
+        remaining_ms: u64 = view.remaining_ms,
+        /// The first ten locks that it holds.
+        locks: Vec<String> = texts(&view.locks),
+        /// The first ten tickets with which it waits.
+        tickets: Vec<String> = texts(&view.tickets),
+    }
+
+    /// A page of sessions.
+    struct SessionsBody<'a> of(page: &'a SessionPage, cursors: &Cursors) {
+        sessions: Vec<SessionBody<'a>> = page.sessions.iter().map(SessionBody::of).collect(),
+        /// The cursor of the next page, if there is one.
+        cursor?: Option<String> = cursors.next(&page.sessions, page.more, |it| it.session.to_hex()),
     }
 }
 
-/// A session with some of its locks and tickets.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct SessionBody<'a> {
-    session: String,
-    identifier: Cow<'a, str>,
-    ttl_ms: u64,
-    remaining_ms: u64,
-    /// The first ten locks that it holds.
-    locks: Vec<String>,
-    /// The first ten tickets with which it waits.
-    tickets: Vec<String>,
-}
-
-/// A page of sessions.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct SessionsBody<'a> {
-    sessions: Vec<SessionBody<'a>>,
-    /// The cursor of the next page, if there is one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    cursor: Option<String>,
-}
-
-impl<'a> SessionBody<'a> {
-    fn of(view: &'a SessionView) -> Self {
-        Self {
-            session: view.session.to_hex(),
-            identifier: String::from_utf8_lossy(&view.identifier),
-            ttl_ms: view.ttl_ms,
-            remaining_ms: view.remaining_ms,
-            locks: view.locks.iter().map(ToString::to_string).collect(),
-            tickets: view.tickets.iter().map(ToString::to_string).collect(),
-        }
-    }
-}
-
-impl<'a> SessionsBody<'a> {
-    fn of(page: &'a SessionPage, cursors: &Cursors) -> Self {
-        let last = page.sessions.last().filter(|_| page.more);
-        Self {
-            sessions: page.sessions.iter().map(SessionBody::of).collect(),
-            cursor: last.map(|last| cursors.after(last.session.to_hex())),
-        }
-    }
+/// A grant of a session, whose token is never bound to a key.
+fn with_token<'a>((grant, &token): (&'a Grant, &Token)) -> GrantBody<'a> {
+    let (fence, key) = (grant.fence, None);
+    GrantBody::of(grant, &TokenText { fence, token, key })
 }
 
 /// Lists the sessions.
@@ -198,13 +152,8 @@ pub(crate) async fn open(context: Context, fields: Box<OpenSession>) -> Answered
     let mut call = context.call(context.keyed()?, ask)?;
     match heard(&mut call).await? {
         (Answer::SessionOpened { session, ttl_ms }, Some(secret), slot) => {
-            let body = OpenedBody {
-                session: session.to_hex(),
-                secret: SessionText { session, secret }.to_string(),
-                ttl_ms,
-                identifier: identifier.into(),
-                warnings: warnings([("ttl", fields.ttl.and_then(Lives::span))]),
-            };
+            let warnings = warnings([("ttl", fields.ttl.and_then(Lives::span))]);
+            let body = OpenedBody::of(session, secret, ttl_ms, &identifier, warnings);
             Ok(ok(slot, &body))
         }
         (answer, _, slot) => Err(refused(answer, slot)),
@@ -223,18 +172,13 @@ pub(crate) async fn show(context: Context, fields: Box<ShowSession>) -> Answered
     };
     match context.read(question.ask(false)).await? {
         Reply::SessionContents {
-            belongings: Ok(of),
+            belongings,
             tokens,
             slot,
         } => {
-            let body = BelongingsBody::of(&of, &tokens, cursors);
-            Ok(ok(slot, &body))
+            let contents = belongings.map_err(|why| Problem::refused(why, None, slot))?;
+            Ok(ok(slot, &BelongingsBody::of(&contents, &tokens, cursors)))
         }
-        Reply::SessionContents {
-            belongings: Err(why),
-            slot,
-            ..
-        } => Err(Problem::refused(why, None, slot)),
         reply => Err(unexpected(reply)),
     }
 }
@@ -244,10 +188,7 @@ pub(crate) async fn close(context: Context, fields: Box<InSession>) -> Answered 
     let session = context.proved_session(fields.session).await?;
     let ask = Ask::CloseSession { session };
     match context.decide(context.keyed()?, ask).await? {
-        (Answer::SessionClosed { session }, slot) => {
-            let session = session.to_hex();
-            Ok(ok(slot, &ClosedBody { session }))
-        }
+        (Answer::SessionClosed { session }, slot) => Ok(ok(slot, &ClosedBody::of(session))),
         (answer, slot) => Err(refused(answer, slot)),
     }
 }
@@ -259,16 +200,7 @@ pub(crate) async fn keep_alive(context: Context, fields: Box<InSession>) -> Answ
     let ask = Ask::KeepAlive { session };
     match context.decide(Client::None, ask).await? {
         (Answer::KeptAlive { ttl_ms, taken, .. }, slot) => {
-            let body = |taken: Taken| TakenBody {
-                fence: taken.fence.get(),
-                remaining_ms: taken.remaining_ms,
-            };
-            let body = KeptBody {
-                session: session.to_hex(),
-                ttl_ms,
-                taken: taken.into_iter().map(body).collect(),
-            };
-            Ok(ok(slot, &body))
+            Ok(ok(slot, &KeptBody::of(session, ttl_ms, &taken)))
         }
         (answer, slot) => Err(refused(answer, slot)),
     }

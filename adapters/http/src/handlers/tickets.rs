@@ -4,12 +4,10 @@ use crate::answers::WaiterBody;
 use crate::caller::has_number;
 use crate::context::{Context, PAGE_DEFAULT, refused, unexpected};
 use crate::cursor::Cursors;
-use crate::document::{labelled, ok};
+use crate::document::{documents, fence_of, labelled, lossy, ok, ticket_of};
 use crate::params::requests;
 use crate::problem::{Answered, Problem};
 use bytes::Bytes;
-use schemars::JsonSchema;
-use serde::Serialize;
 use std::borrow::Cow;
 use tenure_core::ids::{SessionId, TicketId};
 use tenure_core::limits::SESSION_SHOWN_MAX;
@@ -17,7 +15,9 @@ use tenure_core::machine::answer::{Answer, Refusal};
 use tenure_core::machine::key::path_prefix;
 use tenure_core::node::input::{Ask, Query, Watch, Watched};
 use tenure_core::node::output::Reply;
-use tenure_core::query::{BlockedView, BlockerView, Claim, TicketPage, TicketQuery, WaitingView};
+use tenure_core::query::{
+    BlockedView, BlockerView, PlaceView, TicketPage, TicketQuery, WaitingView,
+};
 use tenure_core::values::Span;
 
 requests! {
@@ -27,115 +27,57 @@ requests! {
     Cancel { session, seq, done_through }
 }
 
-/// The position of a waiting claim.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct PlaceBody<'a> {
-    ticket: String,
-    position: u64,
-    /// The claims directly before it in the queue.
-    ahead: Vec<WaiterBody<'a>>,
-    /// The estimated remaining wait. null if too little is known.
-    eta_ms: Option<u64>,
-}
-
-/// A cancelled claim.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct CancelledBody {
-    ticket: String,
-}
-
-/// A waiting claim.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct WaitingBody<'a> {
-    /// The first ten locks for which it waits.
-    locks: Vec<String>,
-    position: u64,
-    #[serde(flatten)]
-    waiter: WaiterBody<'a>,
-}
-
-/// A waiting claim, with the clients that block it.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct BlockedBody<'a> {
-    #[serde(flatten)]
-    claim: WaitingBody<'a>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    session: Option<String>,
-    blocked_by: Vec<InTheWayBody<'a>>,
-}
-
-/// A client that blocks a waiting claim.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct InTheWayBody<'a> {
-    lock: String,
-    holder: Cow<'a, str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    session: Option<String>,
-    /// The fence of its grant, if it holds the lock.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    fence: Option<u64>,
-    /// Its ticket, if it does not hold the lock but is ahead in the queue.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    ticket: Option<String>,
-}
-
-/// A page of waiting claims.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct TicketsBody<'a> {
-    tickets: Vec<BlockedBody<'a>>,
-    /// The cursor of the next page, if there is one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    cursor: Option<String>,
-}
-
-impl<'a> WaitingBody<'a> {
-    pub(crate) fn of(claim: &'a WaitingView) -> Self {
-        Self {
-            locks: claim
-                .parts
-                .iter()
-                .take(SESSION_SHOWN_MAX)
-                .map(|part| part.key.to_string())
-                .collect(),
-            position: claim.position,
-            waiter: WaiterBody::of(&claim.waiter),
-        }
+documents! {
+    /// The position of a waiting claim.
+    struct PlaceBody<'a> of(place: &'a PlaceView) {
+        ticket: String = place.ticket.to_string(),
+        position: u64 = place.position,
+        /// The claims directly before it in the queue.
+        ahead: Vec<WaiterBody<'a>> = place.ahead.iter().map(WaiterBody::of).collect(),
+        /// The estimated remaining wait. null if too little is known.
+        eta_ms: Option<u64> = place.eta_ms,
     }
-}
 
-impl<'a> BlockedBody<'a> {
-    fn of(view: &'a BlockedView) -> Self {
-        Self {
-            claim: WaitingBody::of(&view.claim),
-            session: view.session.map(SessionId::to_hex),
-            blocked_by: view.by.iter().map(InTheWayBody::of).collect(),
-        }
+    /// A cancelled claim.
+    struct CancelledBody of(ticket: TicketId) {
+        ticket: String = ticket.to_string(),
     }
-}
 
-impl<'a> InTheWayBody<'a> {
-    fn of(view: &'a BlockerView) -> Self {
-        let (fence, ticket) = match view.claim {
-            Claim::Grant(fence) => (Some(fence.get()), None),
-            Claim::Ticket(ticket) => (None, Some(ticket.to_string())),
-        };
-        Self {
-            lock: view.key.to_string(),
-            holder: String::from_utf8_lossy(&view.holder),
-            session: view.session.map(SessionId::to_hex),
-            fence,
-            ticket,
-        }
+    /// A waiting claim.
+    struct WaitingBody<'a> of(claim: &'a WaitingView) {
+        /// The first ten locks for which it waits.
+        locks: Vec<String> =
+            claim.parts.iter().take(SESSION_SHOWN_MAX).map(|part| part.key.to_string()).collect(),
+        position: u64 = claim.position,
+        #[serde(flatten)]
+        waiter: WaiterBody<'a> = WaiterBody::of(&claim.waiter),
     }
-}
 
-impl<'a> TicketsBody<'a> {
-    fn of(page: &'a TicketPage, cursors: &Cursors) -> Self {
-        let last = page.claims.last().filter(|_| page.more);
-        Self {
-            tickets: page.claims.iter().map(BlockedBody::of).collect(),
-            cursor: last.map(|last| cursors.after(last.claim.waiter.ticket)),
-        }
+    /// A waiting claim, with the clients that block it.
+    struct BlockedBody<'a> of(view: &'a BlockedView) {
+        #[serde(flatten)]
+        claim: WaitingBody<'a> = WaitingBody::of(&view.claim),
+        session?: Option<String> = view.session.map(SessionId::to_hex),
+        blocked_by: Vec<InTheWayBody<'a>> = view.by.iter().map(InTheWayBody::of).collect(),
+    }
+
+    /// A client that blocks a waiting claim.
+    struct InTheWayBody<'a> of(view: &'a BlockerView) {
+        lock: String = view.key.to_string(),
+        holder: Cow<'a, str> = lossy(&view.holder),
+        session?: Option<String> = view.session.map(SessionId::to_hex),
+        /// The fence of its grant, if it holds the lock.
+        fence?: Option<u64> = fence_of(view.claim),
+        /// Its ticket, if it does not hold the lock but is ahead in the queue.
+        ticket?: Option<String> = ticket_of(view.claim),
+    }
+
+    /// A page of waiting claims.
+    struct TicketsBody<'a> of(page: &'a TicketPage, cursors: &Cursors) {
+        tickets: Vec<BlockedBody<'a>> = page.claims.iter().map(BlockedBody::of).collect(),
+        /// The cursor of the next page, if there is one.
+        cursor?: Option<String> =
+            cursors.next(&page.claims, page.more, |it| it.claim.waiter.ticket),
     }
 }
 
@@ -163,7 +105,7 @@ pub(crate) async fn list(context: Context, fields: Box<Tickets>) -> Answered {
 
 /// Shows the position of a claim, or waits until it changes.
 pub(crate) async fn show(context: Context, fields: Box<Place>) -> Answered {
-    let ticket = ticket_of(&context)?;
+    let ticket = ticket_in(&context)?;
     let wait_ms = fields.wait.map(Span::ms);
     let ask = match wait_ms {
         None if fields.position.is_some() => {
@@ -187,42 +129,29 @@ pub(crate) async fn show(context: Context, fields: Box<Place>) -> Answered {
         heard = context.read(Query::Position { ticket }.ask(false)).await;
     }
     match heard? {
-        Reply::Position {
-            place: Some(place),
-            slot,
-            ..
-        } => {
-            let body = PlaceBody {
-                ticket: place.ticket.to_string(),
-                position: place.position,
-                ahead: place.ahead.iter().map(WaiterBody::of).collect(),
-                eta_ms: place.eta_ms,
-            };
-            Ok(labelled(ok(slot, &body), is_stale))
+        Reply::Position { place, slot, .. } => {
+            let place = place.ok_or_else(|| Problem::refused(Refusal::NoSuchTicket, None, slot))?;
+            Ok(labelled(ok(slot, &PlaceBody::of(&place)), is_stale))
         }
-        Reply::Position { slot, .. } => Err(Problem::refused(Refusal::NoSuchTicket, None, slot)),
         reply => Err(unexpected(reply)),
     }
 }
 
 /// Cancels a claim.
 pub(crate) async fn cancel(context: Context, fields: Box<Cancel>) -> Answered {
-    let ticket = ticket_of(&context)?;
+    let ticket = ticket_in(&context)?;
     let numbered = (fields.session, fields.seq, fields.done_through);
     let client = context.caller(numbered).await?;
     if fields.session.is_some() {
         has_number(client)?;
     }
     match context.decide(client, Ask::Cancel { ticket }).await? {
-        (Answer::Cancelled { ticket }, slot) => {
-            let ticket = ticket.to_string();
-            Ok(ok(slot, &CancelledBody { ticket }))
-        }
+        (Answer::Cancelled { ticket }, slot) => Ok(ok(slot, &CancelledBody::of(ticket))),
         (answer, slot) => Err(refused(answer, slot)),
     }
 }
 
-fn ticket_of(context: &Context) -> Result<TicketId, Problem> {
+fn ticket_in(context: &Context) -> Result<TicketId, Problem> {
     let ticket = context.name()?.parse().ok().map(TicketId::new);
     let detail = "expected the `ticket` of a waiting claim: a number";
     ticket.ok_or_else(|| Problem::bad_value("ticket", detail))

@@ -3,17 +3,17 @@
 use crate::configure::{hash, marked};
 use crate::context::{Context, unexpected};
 use crate::credentials::KEY_PREFIX;
-use crate::document::{is_false, labelled, millis, ok};
+use crate::document::{documents, labelled, millis, ok};
 use crate::keyring::Keyring;
 use crate::keys::to_hex;
 use crate::params::{Change, Inspect, requests};
 use crate::problem::{Answered, Problem};
-use schemars::JsonSchema;
-use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::time::Duration;
-use tenure_core::config::{self, ApiKey, KeyHash, Right, Rule, Shared, UserQuota, Verb};
+use tenure_core::config::{
+    self, ApiKey, ConfigVersion, KeyHash, Right, Rule, Shared, UserQuota, Verb,
+};
 use tenure_core::ids::ZoneId;
 use tenure_core::limits::API_KEY_MS_MAX;
 use tenure_core::machine::key::{locks_named, locks_text};
@@ -32,149 +32,99 @@ requests! {
 /// The default validity of an API key: a year.
 const KEY_MS: u64 = 365 * 24 * 3_600_000;
 
-/// All users with their rights.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct UsersBody<'a> {
-    /// How requests are handled that no rule allows. `on`: they are refused. `warn`: they are done,
-    /// and logged. `off`: they are done.
-    rights: &'static str,
-    users: Vec<UserBody<'a>>,
-}
+documents! {
+    /// All users with their rights.
+    struct UsersBody<'a> of(shared: &'a Shared, now: ClusterTime, signer: &str) {
+        /// How requests are handled that no rule allows. `on`: they are refused. `warn`: they are done,
+        /// and logged. `off`: they are done.
+        rights: &'static str = shared.rights().enforcement().name(),
+        users: Vec<UserBody<'a>> = users_of(shared, now, signer),
+    }
 
-/// A user. A name with `*` at the end stands for all users whose names begin like this.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct UserBody<'a> {
-    user: &'a str,
-    rights: Vec<RightBody<'a>>,
-    api_keys: Vec<KeyBody>,
-}
+    /// A user. A name with `*` at the end stands for all users whose names begin like this.
+    struct UserBody<'a> of(user: &'a str) {
+        user: &'a str,
+        rights: Vec<RightBody<'a>> = Vec::new(),
+        api_keys: Vec<KeyBody> = Vec::new(),
+    }
 
-/// An API key. The servers store only its hash.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct KeyBody {
-    /// The first digits of its SHA-256.
-    hash: String,
-    /// The time until the key expires. 0 if it has expired.
-    remaining_ms: u64,
-    /// The key expires in less than 30 days, and its user has no newer one that lasts longer.
-    #[serde(skip_serializing_if = "is_false")]
-    ends_soon: bool,
-    /// The key names another authority than the one that signs. It ends with the old token key.
-    #[serde(skip_serializing_if = "is_false")]
-    old: bool,
-}
+    /// An API key. The servers store only its hash.
+    struct KeyBody of(key: &ApiKey, ends_soon: bool, now: ClusterTime, signer: &str) {
+        /// The first digits of its SHA-256.
+        hash: String = to_hex(&key.hash.0[..4]),
+        /// The time until the key expires. 0 if it has expired.
+        remaining_ms: u64 = millis(key.until.since(now)),
+        /// The key expires in less than 30 days, and its user has no newer one that lasts longer.
+        ends_soon?: bool,
+        /// The key names another authority than the one that signs. It ends with the old token key.
+        old?: bool = !key.hash.names(signer),
+    }
 
-/// A right that a rule gives.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct RightBody<'a> {
-    verb: &'static str,
-    /// The locks. `*` at the end stands for the rest of a name.
-    locks: String,
-    /// The zone of the locks. `*` stands for all zones.
-    zone: &'a str,
-    /// The most locks that a user holds and waits for at once, in each zone.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    max_locks: Option<NonZeroU32>,
-    /// The most changes that a user starts per second, at each server.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    rate: Option<NonZeroU32>,
-}
+    /// A right that a rule gives.
+    struct RightBody<'a> of(shared: &'a Shared, right: &Right) {
+        verb: &'static str = right.verb.name(),
+        /// The locks. `*` at the end stands for the rest of a name.
+        locks: String = locks_text(&right.locks),
+        /// The zone of the locks. `*` stands for all zones.
+        zone: &'a str =
+            right.zone.and_then(|id| shared.zones().get(&id)).map_or("*", |zone| &zone.name),
+        /// The most locks that a user holds and waits for at once, in each zone.
+        max_locks?: Option<NonZeroU32> = right.quota.locks,
+        /// The most changes that a user starts per second, at each server.
+        rate?: Option<NonZeroU32> = right.quota.rate,
+    }
 
-/// A rule, with its user and the right.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct RuleBody<'a> {
-    user: &'a str,
-    #[serde(flatten)]
-    right: RightBody<'a>,
-}
+    /// A rule, with its user and the right.
+    struct RuleBody<'a> of(shared: &'a Shared, rule: &'a Rule) {
+        user: &'a str = &rule.user,
+        #[serde(flatten)]
+        right: RightBody<'a> = RightBody::of(shared, &rule.right),
+    }
 
-/// A new API key.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct NewKeyBody {
-    change: u64,
-    hash: String,
-    user: String,
-    /// The API key. It is shown only once, since the cluster stores only its hash.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    api_key: Option<String>,
-    /// In place of the API key, as PEM: a client certificate, its private key, and the certificate
-    /// of the cluster's authority.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    certificate: Option<String>,
-    /// The key ends with the old token key, because some servers do not sign with the new one.
-    #[serde(skip_serializing_if = "is_false")]
-    old: bool,
-}
+    /// A new API key.
+    struct NewKeyBody of(
+        mark: ConfigVersion,
+        user: String,
+        api_key: Option<String>,
+        certificate: Option<String>,
+        old: bool,
+    ) {
+        change: u64 = mark.change.get(),
+        hash: String = hash(mark),
+        user: String,
+        /// The API key. It is shown only once, since the cluster stores only its hash.
+        api_key?: Option<String>,
+        /// In place of the API key, as PEM: a client certificate, its private key, and the certificate
+        /// of the cluster's authority.
+        certificate?: Option<String>,
+        /// The key ends with the old token key, because some servers do not sign with the new one.
+        old?: bool,
+    }
 
-/// The user that sends the request, with its rights.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct MeBody<'a> {
-    /// The name of the user. null for a client without an API key at a port that requires none.
-    user: Option<String>,
-    rights: Vec<RightBody<'a>>,
-}
-
-impl<'a> RightBody<'a> {
-    pub(crate) fn of(shared: &'a Shared, right: &Right) -> Self {
-        let zone = right.zone.and_then(|zone| shared.zones().get(&zone));
-        Self {
-            verb: right.verb.name(),
-            locks: locks_text(&right.locks),
-            zone: zone.map_or("*", |zone| &zone.name),
-            max_locks: right.quota.locks,
-            rate: right.quota.rate,
-        }
+    /// The user that sends the request, with its rights.
+    struct MeBody<'a> of(shared: &'a Shared, user: String, rights: &[Right]) {
+        /// The name of the user. null for a client without an API key at a port that requires none.
+        user: Option<String> = (!user.is_empty()).then_some(user),
+        rights: Vec<RightBody<'a>> = rights.iter().map(|it| RightBody::of(shared, it)).collect(),
     }
 }
 
-impl<'a> RuleBody<'a> {
-    pub(crate) fn of(shared: &'a Shared, rule: &'a Rule) -> Self {
-        Self {
-            user: &rule.user,
-            right: RightBody::of(shared, &rule.right),
-        }
+/// The users that have an API key or a rule, sorted by name.
+fn users_of<'a>(shared: &'a Shared, now: ClusterTime, signer: &str) -> Vec<UserBody<'a>> {
+    let ending = shared.rights().keys_in_use(now).into_iter();
+    let ending = ending.filter(|key| key.ends_soon(now)).map(|key| key.hash);
+    let ending: BTreeSet<KeyHash> = ending.collect();
+    let mut users = BTreeMap::new();
+    for key in shared.rights().keys() {
+        let user = users.entry(&*key.user).or_insert(UserBody::of(&key.user));
+        let ends_soon = ending.contains(&key.hash);
+        user.api_keys.push(KeyBody::of(key, ends_soon, now, signer));
     }
-}
-
-impl KeyBody {
-    fn of(key: &ApiKey, ends_soon: bool, (now, signer): (ClusterTime, &str)) -> Self {
-        Self {
-            old: !key.hash.names(signer),
-            hash: to_hex(&key.hash.0[..4]),
-            remaining_ms: millis(key.until.since(now)),
-            ends_soon,
-        }
+    for rule in shared.rights().rules() {
+        let user = users.entry(&*rule.user).or_insert(UserBody::of(&rule.user));
+        user.rights.push(RightBody::of(shared, &rule.right));
     }
-}
-
-impl<'a> UsersBody<'a> {
-    fn of(shared: &'a Shared, (now, signer): (ClusterTime, &str)) -> Self {
-        let mut users = BTreeMap::new();
-        let mut of = |user: &'a str, right: Option<RightBody<'a>>, key: Option<KeyBody>| {
-            let body = users.entry(user).or_insert_with(|| UserBody {
-                user,
-                rights: Vec::new(),
-                api_keys: Vec::new(),
-            });
-            body.rights.extend(right);
-            body.api_keys.extend(key);
-        };
-        let ending = shared.rights().keys_in_use(now).into_iter();
-        let ending = ending.filter(|key| key.ends_soon(now)).map(|key| key.hash);
-        let ending: BTreeSet<KeyHash> = ending.collect();
-        for key in shared.rights().keys() {
-            let ends_soon = ending.contains(&key.hash);
-            let key_body = KeyBody::of(key, ends_soon, (now, signer));
-            of(&key.user, None, Some(key_body));
-        }
-        for rule in shared.rights().rules() {
-            of(&rule.user, Some(RightBody::of(shared, &rule.right)), None);
-        }
-        Self {
-            rights: shared.rights().enforcement().name(),
-            users: users.into_values().collect(),
-        }
-    }
+    users.into_values().collect()
 }
 
 /// Lists the users.
@@ -182,7 +132,7 @@ pub(crate) async fn list(context: Context, fields: Box<Inspect>) -> Answered {
     let is_stale = fields.stale.unwrap_or_default();
     let (shared, slot, now) = context.look_at_config(is_stale).await?;
     let signer = context.state().keyring.now().signer;
-    let body = UsersBody::of(&shared, (now, &signer));
+    let body = UsersBody::of(&shared, now, &signer);
     Ok(labelled(marked(shared.mark(), slot, &body), is_stale))
 }
 
@@ -191,14 +141,7 @@ pub(crate) async fn me(context: Context, _: Box<()>) -> Answered {
     match context.read(Ask::Me).await? {
         Reply::Me { user, rights, slot } => {
             let config = context.config();
-            let rights = rights.iter();
-            let body = MeBody {
-                user: (!user.is_empty()).then_some(user),
-                rights: rights
-                    .map(|right| RightBody::of(config.shared(), right))
-                    .collect(),
-            };
-            Ok(ok(slot, &body))
+            Ok(ok(slot, &MeBody::of(config.shared(), user, &rights)))
         }
         reply => Err(unexpected(reply)),
     }
@@ -376,14 +319,8 @@ async fn give(
         })
     };
     let (mark, slot) = context.change(fields.by, change).await?;
-    let body = NewKeyBody {
-        change: mark.change.get(),
-        hash: hash(mark),
-        user,
-        api_key,
-        certificate,
-        old: keyring.authority != keyring.signer,
-    };
+    let old = keyring.authority != keyring.signer;
+    let body = NewKeyBody::of(mark, user, api_key, certificate, old);
     Ok(marked(mark, slot, &body))
 }
 

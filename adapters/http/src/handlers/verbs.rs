@@ -1,23 +1,21 @@
 //! What else can be done with a lock: verify its grant, transfer it, write on it, pass its gate, and
 //! change its permits.
 
-use crate::answers::{self, gate_of};
+use crate::answers::WrittenBody;
 use crate::context::{Context, refused, unexpected};
-use crate::document::{ModeBody, ok};
+use crate::document::{ModeBody, documents, lossy, nonzero, ok};
 use crate::params::requests;
 use crate::problem::{Answered, Problem};
 use crate::receipt::ReceiptSigner;
 use axum::http::header::IF_MATCH;
-use axum::response::Response;
-use schemars::JsonSchema;
-use serde::Serialize;
 use std::borrow::Cow;
-use tenure_core::ids::{Fence, Slot};
+use tenure_core::ids::{Fence, TicketId};
 use tenure_core::machine::answer::Answer;
 use tenure_core::machine::command;
+use tenure_core::machine::key::Key;
 use tenure_core::node::input::{self, Ask, Query};
 use tenure_core::node::output::Reply;
-use tenure_core::query::Verdict;
+use tenure_core::query::{HolderView, Verdict};
 
 requests! {
     Transfer { token, signature, session, seq, done_through, to }
@@ -28,42 +26,57 @@ requests! {
     Resize { capacity }
 }
 
-/// The number of permits of a lock.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct ResizedBody {
-    lock: String,
-    capacity: u32,
-}
+documents! {
+    /// The number of permits of a lock.
+    struct ResizedBody of(key: &Key, capacity: u32) {
+        lock: String = key.to_string(),
+        capacity: u32,
+    }
 
-/// The gate of a lock after a request.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct PassedBody {
-    lock: String,
-    /// The highest fence that was passed.
-    gate: Option<u64>,
-}
+    /// The gate of a lock after a request.
+    struct PassedBody of(key: &Key, gate: Fence) {
+        lock: String = key.to_string(),
+        /// The highest fence that was passed.
+        gate: Option<u64> = nonzero(gate),
+    }
 
-/// A lock that its holder transferred to a waiting claim.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct TransferredBody {
-    lock: String,
-    fence: u64,
-    /// The ticket that got the lock.
-    to: String,
+    /// A lock that its holder transferred to a waiting claim.
+    struct TransferredBody of(key: &Key, fence: Fence, to: TicketId) {
+        lock: String = key.to_string(),
+        fence: u64 = fence.get(),
+        /// The ticket that got the lock.
+        to: String = to.to_string(),
+    }
+
+    /// Whether a grant holds.
+    struct VerifiedBody<'a> of(verdict: &'a Verdict, receipt: Option<String>) {
+        lock: String = verdict.key.to_string(),
+        fence: u64 = verdict.fence.get(),
+        held: bool = verdict.held.is_some(),
+        #[serde(flatten)]
+        by: Option<ByBody<'a>> = verdict.held.as_ref().map(ByBody::of),
+        /// The highest fence of all current holders.
+        highest_fence: Option<u64> = verdict.highest.map(Fence::get),
+        /// A signed receipt of this answer.
+        receipt?: Option<String>,
+    }
+
+    struct ByBody<'a> of(held: &'a HolderView) {
+        holder: Cow<'a, str> = lossy(&held.holder),
+        #[serde(flatten)]
+        mode: ModeBody = ModeBody::of(held.mode),
+        remaining_ms: Option<u64> = held.remaining_ms,
+    }
 }
 
 pub(crate) async fn resize(context: Context, fields: Box<Resize>) -> Answered {
     let capacity = fields.capacity;
     let capacity = capacity.ok_or_else(|| Problem::missing("capacity", "how many?"))?;
     let key = context.key();
-    let ask = Ask::Resize {
-        key: key.clone(),
-        capacity,
-    };
+    let ask = Ask::Resize { key, capacity };
     match context.decide(context.keyed()?, ask).await? {
         (Answer::Resized { capacity }, slot) => {
-            let lock = key.to_string();
-            Ok(ok(slot, &ResizedBody { lock, capacity }))
+            Ok(ok(slot, &ResizedBody::of(&context.key(), capacity)))
         }
         (answer, slot) => Err(refused(answer, slot)),
     }
@@ -111,7 +124,7 @@ pub(crate) async fn verify(context: Context, fields: Box<Verify>) -> Answered {
                 signer.receipt(zone, (&verdict, held), bound.as_ref())
             };
             let receipt = held.zip(keyring.signer()).map(sign);
-            Ok(verified(&verdict, receipt, slot))
+            Ok(ok(slot, &VerifiedBody::of(&verdict, receipt)))
         }
         reply => Err(unexpected(reply)),
     }
@@ -139,7 +152,7 @@ pub(crate) async fn write(context: Context, fields: Box<Write>) -> Answered {
         taints: fields.taints,
     });
     match context.decide(client, Ask::Write { write, proof }).await? {
-        (Answer::Written { version }, slot) => Ok(answers::written(&key, version, slot)),
+        (Answer::Written { version }, slot) => Ok(ok(slot, &WrittenBody::of(&key, version))),
         (answer, slot) => Err(refused(answer, slot)),
     }
 }
@@ -158,15 +171,9 @@ pub(crate) async fn gate(context: Context, fields: Box<Gate>) -> Answered {
         }
     };
     let key = context.key();
-    let pass = Ask::Pass {
-        key: key.clone(),
-        fence,
-    };
+    let pass = Ask::Pass { key, fence };
     match context.decide(context.keyed()?, pass).await? {
-        (Answer::Passed { gate }, slot) => {
-            let (lock, gate) = (key.to_string(), gate_of(gate));
-            Ok(ok(slot, &PassedBody { lock, gate }))
-        }
+        (Answer::Passed { gate }, slot) => Ok(ok(slot, &PassedBody::of(&context.key(), gate))),
         (answer, slot) => Err(refused(answer, slot)),
     }
 }
@@ -180,54 +187,8 @@ pub(crate) async fn transfer(context: Context, fields: Box<Transfer>) -> Answere
     let client = context.caller(numbered).await?;
     match context.decide(client, Ask::Transfer { proof, to }).await? {
         (Answer::Transferred { fence, to }, slot) => {
-            let body = TransferredBody {
-                lock: context.key().to_string(),
-                fence: fence.get(),
-                to: to.to_string(),
-            };
-            Ok(ok(slot, &body))
+            Ok(ok(slot, &TransferredBody::of(&context.key(), fence, to)))
         }
         (answer, slot) => Err(refused(answer, slot)),
     }
-}
-
-/// Whether a grant holds.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct VerifiedBody<'a> {
-    lock: String,
-    fence: u64,
-    held: bool,
-    #[serde(flatten)]
-    by: Option<ByBody<'a>>,
-    /// The highest fence of all current holders.
-    highest_fence: Option<u64>,
-    /// A signed receipt of this answer.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    receipt: Option<String>,
-}
-
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct ByBody<'a> {
-    holder: Cow<'a, str>,
-    #[serde(flatten)]
-    mode: ModeBody,
-    remaining_ms: Option<u64>,
-}
-
-/// The result of the check as a document.
-fn verified(verdict: &Verdict, receipt: Option<String>, slot: Slot) -> Response {
-    let by = verdict.held.as_ref().map(|held| ByBody {
-        holder: String::from_utf8_lossy(&held.holder),
-        mode: ModeBody::of(held.mode),
-        remaining_ms: held.remaining_ms,
-    });
-    let body = VerifiedBody {
-        lock: verdict.key.to_string(),
-        fence: verdict.fence.get(),
-        held: by.is_some(),
-        by,
-        highest_fence: verdict.highest.map(Fence::get),
-        receipt,
-    };
-    ok(slot, &body)
 }

@@ -1,8 +1,9 @@
 //! The content of documents, and the status of each error.
 
 use super::world::token;
-use crate::answers;
+use crate::answers::{self, LocksBody, ReleasedBody, RenewedBody, WrittenBody};
 use crate::cursor::Cursors;
+use crate::document::ok;
 use crate::handlers::cluster;
 use crate::handlers::health;
 use crate::problem::{Problem, status_of};
@@ -167,7 +168,7 @@ fn granted() -> Vec<(&'static str, Response)> {
 }
 
 fn successes() -> Vec<(&'static str, Response)> {
-    let key = grant().key().clone();
+    let (key, fence) = (grant().key().clone(), Fence::new(17));
     let servers = Reply::Servers {
         nodes: vec![NodeId::new(1), NodeId::new(2)],
         leader: Some(NodeId::new(2)),
@@ -180,7 +181,7 @@ fn successes() -> Vec<(&'static str, Response)> {
     };
     let by_keys = Order::default();
     let config = super::world::config(2);
-    let told = cluster::servers(&config, &servers).expect("they are servers");
+    let told = cluster::servers(&config, servers).expect("they are servers");
     let others = [
         (
             "accepted",
@@ -192,15 +193,18 @@ fn successes() -> Vec<(&'static str, Response)> {
         ),
         (
             "renewed",
-            answers::renewed(&key, Fence::new(17), (60_000, None), Vec::new(), SLOT),
+            ok(
+                SLOT,
+                &RenewedBody::of(&key, fence, 60_000, None, Vec::new()),
+            ),
         ),
         (
             "released",
-            answers::released(&key, Fence::new(17), (false, 0), SLOT),
+            ok(SLOT, &ReleasedBody::of(&key, fence, false, 0)),
         ),
         (
             "left once",
-            answers::released(&key, Fence::new(17), (false, 1), SLOT),
+            ok(SLOT, &ReleasedBody::of(&key, fence, false, 1)),
         ),
         ("lock", answers::lock(&view(), SLOT)),
         ("lock, lost", answers::lock(&lost(), SLOT)),
@@ -212,14 +216,17 @@ fn successes() -> Vec<(&'static str, Response)> {
             "lock, written in no text",
             answers::lock(&written(Bytes::from_static(b"\xff\0")), SLOT),
         ),
-        ("written", answers::written(&key, Version::new(4097), SLOT)),
+        (
+            "written",
+            ok(SLOT, &WrittenBody::of(&key, Version::new(4097))),
+        ),
         (
             "locks",
-            answers::locks(&page(false), &by_keys, &cursors(), SLOT),
+            ok(SLOT, &LocksBody::of(&page(false), &by_keys, &cursors())),
         ),
         (
             "locks, more",
-            answers::locks(&page(true), &by_keys, &cursors(), SLOT),
+            ok(SLOT, &LocksBody::of(&page(true), &by_keys, &cursors())),
         ),
         ("cluster", told),
         ("healthy", health::healthy()),
