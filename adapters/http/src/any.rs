@@ -2,7 +2,7 @@
 
 use crate::context::{Context, unexpected};
 use crate::params::{Claim, Pick, mode_of};
-use crate::problem::Problem;
+use crate::problem::{Problem, refuse_if};
 use bytes::Bytes;
 use std::hash::{BuildHasher, RandomState};
 use tenure_core::limits::{CLAIM_KEYS_MAX, KEY_BYTES_MAX, PAGE_MAX};
@@ -17,17 +17,16 @@ use tenure_core::query::Listing;
 /// if others match later.
 pub(crate) async fn found(context: &Context, claim: &mut Claim) -> Result<Parts, Problem> {
     let mode = mode_of(claim.sharing())?;
-    let labels = claim.condition.take();
-    let prefix = claim.prefix.take();
-    if prefix.is_none() && claim.selector.is_none() && labels.is_none() {
+    if !is_search(claim) {
         let detail =
             "name the locks in `all`, or search for them by `labels`, `selector` or `prefix`";
         return Err(Problem::missing("all", detail));
     }
+    let prefix = claim.prefix.take();
     let mut listing = Listing {
         prefix: prefix.as_deref().map_or_else(Bytes::new, path_prefix),
         selector: claim.selector.take(),
-        labels,
+        labels: claim.condition.take(),
         tolerates: Some(claim.tolerates.clone().unwrap_or(Tags::NONE)),
         limit: PAGE_MAX,
         ..Listing::default()
@@ -43,12 +42,12 @@ pub(crate) async fn found(context: &Context, claim: &mut Claim) -> Result<Parts,
         listing.tolerates = None;
         found = search(context, listing, false).await?;
     }
-    let nothing = |_| {
-        Problem::not_found(
-            "no lock matches: only locks that are in use, or have labels, can be found",
-        )
-    };
-    Parts::alike(found, mode).map_err(nothing)
+    let detail = "no lock matches: only locks that are in use, or have labels, can be found";
+    Parts::alike(found, mode).map_err(|_| Problem::not_found(detail))
+}
+
+const fn is_search(claim: &Claim) -> bool {
+    claim.prefix.is_some() || claim.selector.is_some() || claim.condition.is_some()
 }
 
 /// The locks that match, at most as many as one claim can name.
@@ -69,29 +68,20 @@ async fn search(context: &Context, listing: Listing, is_stale: bool) -> Result<V
 /// Refuses fields that would otherwise be ignored. A claim either names its locks, or searches for
 /// them.
 pub(crate) fn check(claim: &Claim) -> Result<(), Problem> {
-    let is_search = claim.prefix.is_some() || claim.selector.is_some() || claim.condition.is_some();
-    if is_search && (claim.key_values.is_some() || claim.all.is_some()) {
-        let detail =
-            "either name the locks, or search for them by `labels`, `selector` and `prefix`";
-        return Err(Problem::bad_value("any", detail));
-    }
-    if claim.any.is_some() && claim.key_values.is_some() {
-        return Err(Problem::bad_value(
-            "any",
-            "`key_values` names a single lock: list several in `all`",
-        ));
-    }
-    if claim.overlap == Some(true) && claim.key_values.is_none() {
-        return Err(Problem::bad_value("overlap", "it needs `key_values`"));
-    }
-    Ok(())
+    let has_pairs = claim.key_values.is_some();
+    let is_named = has_pairs || claim.all.is_some();
+    let detail = "either name the locks, or search for them by `labels`, `selector` and `prefix`";
+    refuse_if(is_search(claim) && is_named, "any", detail)?;
+    let detail = "`key_values` names a single lock: list several in `all`";
+    refuse_if(claim.any.is_some() && has_pairs, "any", detail)?;
+    let overlaps = claim.overlap == Some(true);
+    refuse_if(overlaps && !has_pairs, "overlap", "it needs `key_values`")
 }
 
 /// The index of the lock to try first, if any of them will do.
 pub(crate) fn begin(claim: &Claim, locks: &Parts) -> Result<Option<u8>, Problem> {
-    let is_search = claim.prefix.is_some() || claim.selector.is_some();
     match claim.any {
-        None if is_search || claim.condition.is_some() => {
+        None if is_search(claim) => {
             let detail = "a search needs `any`: a claim for all of its locks must name them";
             Err(Problem::missing("any", detail))
         }

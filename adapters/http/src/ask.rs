@@ -2,6 +2,7 @@
 //! that join.
 
 use bytes::BytesMut;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 use std::io;
 use std::net::SocketAddr;
@@ -53,21 +54,18 @@ impl Ask<'_> {
         let pairs = self.form.iter();
         let pairs = pairs.map(|(name, value)| format!("{name}={}", escaped(value)));
         let body = pairs.collect::<Vec<_>>().join("&");
-        let condition = self
-            .expect
-            .map_or_else(String::new, |change| format!("If-Match: \"{change}\"\r\n"));
-        let key = self
-            .key
-            .map_or_else(String::new, |key| format!("Idempotency-Key: {key}\r\n"));
-        let trace = self
-            .traceparent
-            .filter(|said| TraceId::of_traceparent(said).is_some());
-        let trace = trace.map_or_else(String::new, |trace| format!("traceparent: {trace}\r\n"));
-        let user = self.api_key.map_or_else(String::new, |key| {
-            format!("Authorization: Bearer {key}\r\n")
-        });
+        let is_trace = |said: &&str| TraceId::of_traceparent(said).is_some();
+        let trace = self.traceparent.filter(is_trace);
+        let headers = [
+            self.expect.map(|it| format!("If-Match: \"{it}\"\r\n")),
+            self.key.map(|key| format!("Idempotency-Key: {key}\r\n")),
+            trace.map(|trace| format!("traceparent: {trace}\r\n")),
+            self.api_key
+                .map(|key| format!("Authorization: Bearer {key}\r\n")),
+        ];
+        let headers: String = headers.into_iter().flatten().collect();
         let text = format!(
-            "{} {} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n{condition}{key}{trace}{user}\
+            "{} {} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n{headers}\
              Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {}\r\n\r\n{body}",
             self.method,
             self.path,
@@ -79,13 +77,8 @@ impl Ask<'_> {
 
 /// Escapes text for a form or an address: everything but letters, digits and `.`, `_`, `-`.
 pub fn escaped(text: &str) -> String {
-    let escape = |byte: u8| match byte {
-        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'.' | b'_' | b'-' => {
-            char::from(byte).to_string()
-        }
-        _ => format!("%{byte:02X}"),
-    };
-    text.bytes().map(escape).collect()
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'_').remove(b'-');
+    utf8_percent_encode(text, ESCAPED).to_string()
 }
 
 /// Sends a request to the server `name`. If the name has several addresses, the first one that can

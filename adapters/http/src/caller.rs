@@ -3,7 +3,7 @@
 
 use crate::context::{Context, unexpected};
 use crate::credentials::ClientAddress;
-use crate::problem::Problem;
+use crate::problem::{Problem, refuse_if};
 use crate::request::{only, single};
 use axum::http::HeaderMap;
 use sha2::{Digest, Sha256};
@@ -139,18 +139,12 @@ fn client_in(keyed: Client, (session, seq, done_through): Numbered) -> Result<Cl
         }
         (_, None) => return Ok(keyed),
     };
-    if keyed != Client::None {
-        let detail = "a request with `seq` needs no key: a retry has the same `seq`";
-        return Err(Problem::bad_value("Idempotency-Key", detail));
-    }
-    if seq == RequestSeq::default() {
-        return Err(Problem::bad_value("seq", "the first request is number 1"));
-    }
+    let detail = "a request with `seq` needs no key: a retry has the same `seq`";
+    refuse_if(keyed != Client::None, "Idempotency-Key", detail)?;
+    refuse_if(seq.get() == 0, "seq", "the first request is number 1")?;
     let done_through = done_through.unwrap_or_else(|| seq.before());
-    if done_through >= seq {
-        let detail = "it must be lower than `seq`: the answer to this request has not arrived yet";
-        return Err(Problem::bad_value("done_through", detail));
-    }
+    let detail = "it must be lower than `seq`: the answer to this request has not arrived yet";
+    refuse_if(done_through >= seq, "done_through", detail)?;
     Ok(Client::Session {
         id: session,
         seq,

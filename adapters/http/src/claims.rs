@@ -3,7 +3,7 @@
 use crate::any;
 use crate::connected;
 use crate::params::{Claim, Lives, Sharing, mode_of};
-use crate::problem::Problem;
+use crate::problem::{Problem, refuse_if};
 use bytes::Bytes;
 use tenure_core::limits::TTL_MS_DEFAULT;
 use tenure_core::machine::command::{Acquire, Life};
@@ -33,10 +33,8 @@ impl Claim {
     pub(crate) fn acquire(self, locks: Parts, holder: String) -> Result<Acquire, Problem> {
         let life = self.life()?;
         let reentrant = self.reentrant.unwrap_or_default();
-        if reentrant && life != Life::Session {
-            let detail = "only a lock of a session can be re-entrant";
-            return Err(Problem::bad_value("reentrant", detail));
-        }
+        let detail = "only a lock of a session can be re-entrant";
+        refuse_if(reentrant && life != Life::Session, "reentrant", detail)?;
         // For a session people see the name that its client chose.
         let unnamed = match self.session {
             Some(_) => String::new(),
@@ -57,15 +55,12 @@ impl Claim {
 
     /// How long the grant lasts.
     fn life(&self) -> Result<Life, Problem> {
+        let lease = |ttl_ms| Ok(Life::Lease { ttl_ms });
         match (self.ttl, self.expires) {
             (None, None) if self.session.is_some() => Ok(Life::Session),
-            (None, None) => Ok(Life::Lease {
-                ttl_ms: TTL_MS_DEFAULT,
-            }),
-            (Some(Lives::For(ttl)), None) => Ok(Life::Lease { ttl_ms: ttl.ms() }),
-            (Some(Lives::Connected), None) => Ok(Life::Lease {
-                ttl_ms: connected::TTL_MS,
-            }),
+            (None, None) => lease(TTL_MS_DEFAULT),
+            (Some(Lives::For(ttl)), None) => lease(ttl.ms()),
+            (Some(Lives::Connected), None) => lease(connected::TTL_MS),
             (Some(Lives::Static), None) => Ok(Life::Static),
             (Some(Lives::Static) | None, Some(span)) => Ok(Life::Fixed { ms: span.ms() }),
             (Some(Lives::For(_) | Lives::Connected), Some(_)) => {

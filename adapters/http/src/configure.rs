@@ -2,7 +2,7 @@
 
 use crate::context::{Context, refused, unexpected};
 use crate::document::{documents, ok, tagged};
-use crate::problem::{Answered, Problem};
+use crate::problem::{Answered, Problem, refuse_if};
 use axum::response::Response;
 use serde::Serialize;
 use tenure_core::config::{Change, ConfigVersion, Shared};
@@ -32,13 +32,8 @@ pub(crate) fn marked(mark: ConfigVersion, slot: Slot, body: &impl Serialize) -> 
 
 /// Refuses a request that also says other things than `field`, since it makes one change.
 pub(crate) fn is_alone(field: &'static str, others: &[bool]) -> Result<(), Problem> {
-    match others.contains(&true) {
-        true => Err(Problem::bad_value(
-            field,
-            "change it in a request of its own",
-        )),
-        false => Ok(()),
-    }
+    let detail = "change it in a request of its own";
+    refuse_if(others.contains(&true), field, detail)
 }
 
 impl Context {

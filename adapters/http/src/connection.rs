@@ -4,19 +4,17 @@
 //! 9113 has removed it.
 
 use crate::credentials::{By, ClientAddress};
-use crate::hang_up::{Count, Counted, Socket};
+use crate::hang_up::{Count, Socket};
 use axum::Router;
-use axum::body::{Body, HttpBody};
-use bytes::Bytes;
-use hyper::body::{Frame, Incoming, SizeHint};
+use http_body_util::BodyExt;
+use hyper::body::Incoming;
 use hyper::service::{Service, service_fn};
 use hyper::{Request, Version};
 use hyper_util::server::conn::auto;
 use hyper_util::service::TowerToHyperService;
 use std::convert::Infallible;
 use std::net::SocketAddr;
-use std::pin::{Pin, pin};
-use std::task::{Context, Poll};
+use std::pin::pin;
 use std::time::Duration;
 use tenure_rt::http::{Executor, Timer};
 use tenure_rt::net::Stream;
@@ -66,10 +64,8 @@ pub(crate) async fn connection(
     patience: Duration,
 ) -> bool {
     let routes = TowerToHyperService::new(routes);
-    let (open, mut seen) = watch::channel(0);
-    let open = Count::new(open);
-    let (waits, mut waiting) = watch::channel(0);
-    let waits = Count::new(waits);
+    let (open, mut seen) = Count::new();
+    let (waits, mut waiting) = Count::new();
     let caller = stream.caller().clone();
     if caller.user() == User::Root {
         let from = from.ip();
@@ -84,7 +80,12 @@ pub(crate) async fn connection(
         }
         let open = open.one_more();
         let answer = routes.call(request);
-        async move { Ok::<_, Infallible>(answer.await?.map(|body| Answer { body, _open: open })) }
+        // The request counts as open until the body of its answer is dropped, with this closure.
+        let keep_open = move |error| {
+            let _open = &open;
+            error
+        };
+        async move { Ok::<_, Infallible>(answer.await?.map(|body| body.map_err(keep_open))) }
     });
     let bound = protocols();
     let socket = Socket::new(stream);
@@ -121,31 +122,5 @@ async fn silence(open: &mut watch::Receiver<usize>, patience: Duration) {
             Some(Err(_)) => std::future::pending().await,
             None | Some(Ok(())) => {}
         }
-    }
-}
-
-/// The body of an answer. Its request counts as open until the body has ended.
-struct Answer {
-    body: Body,
-    _open: Counted,
-}
-
-impl HttpBody for Answer {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        Pin::new(&mut self.body).poll_frame(context)
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
     }
 }

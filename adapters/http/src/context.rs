@@ -256,14 +256,11 @@ impl Context {
             true => explain::instead_of(ask),
             false => ask,
         };
-        let Identity {
-            principal,
-            on_behalf_of,
-        } = self.identity();
+        let identity = self.identity();
         let request = Request {
             zone: self.zone,
-            principal,
-            on_behalf_of,
+            principal: identity.principal,
+            on_behalf_of: identity.on_behalf_of,
             client,
             trace: self.trace(),
             from: self.from().map(|ClientAddress(address)| address),

@@ -6,7 +6,7 @@
 
 use crate::context::AppState;
 use crate::credentials::By;
-use crate::problem::{Answered, Problem};
+use crate::problem::{Answered, Problem, refuse_if};
 use axum::extract::{Request, State};
 use axum::http::header::{ACCEPT_LANGUAGE, HOST, ORIGIN};
 use axum::http::uri::Authority;
@@ -106,13 +106,9 @@ fn check_names(state: &AppState, request: &Request) -> Result<(), Problem> {
         let (_, authority) = origin.split_once("://").unwrap_or_default();
         host.is_some_and(|host| host.eq_ignore_ascii_case(authority))
     };
-    match origin.map(|origin| origin.to_str().is_ok_and(is_same)) {
-        Some(false) => {
-            let detail = "pages of other websites can't use this server";
-            Err(Problem::bad_value("Origin", detail))
-        }
-        Some(true) | None => Ok(()),
-    }
+    let is_foreign = origin.is_some_and(|origin| !origin.to_str().is_ok_and(is_same));
+    let detail = "pages of other websites can't use this server";
+    refuse_if(is_foreign, "Origin", detail)
 }
 
 /// Whether a browser sent the request. No script can remove `Accept-Language`, and few other

@@ -14,12 +14,13 @@ use std::borrow::Cow;
 use std::fmt;
 use std::time::Duration;
 use tenure_core::values::{self, TextError};
+use tenure_core::wire::codes;
 use tenure_rt::clock;
 
 /// The maximum size of a body. The largest one has a key of typed pairs in JSON, with hex digits.
 pub(crate) const BODY_BYTES_MAX: usize = 64 << 10;
 /// How long a client may take to send its body.
-const BODY_PATIENCE: Duration = Duration::from_secs(10);
+pub(crate) const BODY_PATIENCE: Duration = Duration::from_secs(10);
 
 /// The value of one field.
 pub(crate) enum Given<'a> {
@@ -74,7 +75,7 @@ pub(crate) fn string(raw: &RawValue) -> Option<String> {
 
 /// The members of a JSON object in their order, with duplicates. A map would keep only the last one
 /// of a name.
-pub(crate) struct Members<'a>(pub(crate) Vec<(Cow<'a, str>, &'a RawValue)>);
+pub(crate) struct Members<'a>(pub(crate) Vec<(String, &'a RawValue)>);
 
 impl<'de> Deserialize<'de> for Members<'de> {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
@@ -88,8 +89,8 @@ impl<'de> Deserialize<'de> for Members<'de> {
 
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
                 let mut members = Vec::new();
-                while let Some(member) = map.next_entry::<String, &RawValue>()? {
-                    members.push((Cow::Owned(member.0), member.1));
+                while let Some(member) = map.next_entry()? {
+                    members.push(member);
                 }
                 Ok(Members(members))
             }
@@ -99,10 +100,6 @@ impl<'de> Deserialize<'de> for Members<'de> {
 }
 
 /// Reads the body, if there is one.
-pub(crate) async fn read_body(body: Body) -> Result<Bytes, Problem> {
-    read_within(body, BODY_PATIENCE).await
-}
-
 pub(crate) async fn read_within(body: Body, patience: Duration) -> Result<Bytes, Problem> {
     if body.is_end_stream() {
         return Ok(Bytes::new());
@@ -151,7 +148,11 @@ pub(crate) fn each(
         Some(_) => match media_type(head) {
             "application/json" => each_member(body, &mut set),
             "application/x-www-form-urlencoded" => each_pair(body, "body", &mut set),
-            _ => Err(Problem::media_type()),
+            _ => {
+                let detail = "send application/json or application/x-www-form-urlencoded";
+                let code = codes::UNSUPPORTED_MEDIA_TYPE;
+                Err(Problem::of_field(code, "Content-Type", detail))
+            }
         },
     }
 }

@@ -123,15 +123,11 @@ impl Gateway {
 
     /// Sends a request to the node.
     pub(crate) fn call(&self, request: Request) -> Result<Call<'_>, Full> {
-        let call = self.new_call(&request);
-        match self.conn.request(call.number, request) {
-            Ok(()) => Ok(call),
-            Err(full) => {
-                // The host does not know this call.
-                call.hang_up();
-                Err(full)
-            }
-        }
+        let mut call = self.new_call(&request);
+        let sent = self.conn.request(call.number, request);
+        // The host must not hear of a disconnect from a call that it does not know.
+        call.is_over = sent.is_err();
+        sent.map(|()| call)
     }
 
     /// Sends a request of this server itself, and repeats it while the node is busy.
@@ -252,11 +248,6 @@ impl Call<'_> {
         lock(&self.shared.mailbox).gone.push((self.number, true));
         self.shared.news.notify_one();
     }
-
-    /// Ends a call that the host does not know.
-    fn hang_up(mut self) {
-        self.is_over = true;
-    }
 }
 
 impl Drop for Call<'_> {
@@ -314,52 +305,38 @@ impl Drop for Mail {
 /// stops.
 async fn sort_mail(gateway: Arc<Gateway>) {
     let shared = &gateway.shared;
-    let mut replies = Vec::new();
-    let mut gone = Vec::new();
-    let mut orphans = Vec::new();
+    let mut mail = Mailbox::default();
     loop {
         shared.news.notified().await;
-        let is_closed = {
-            let mut mailbox = lock(&shared.mailbox);
-            std::mem::swap(&mut mailbox.replies, &mut replies);
-            std::mem::swap(&mut mailbox.gone, &mut gone);
-            orphans.append(&mut mailbox.orphans);
-            mailbox.is_closed
-        };
-        {
-            let mut calls = lock(&shared.calls);
-            hand_out(&mut calls, &mut replies, &mut orphans, is_closed);
-        }
-        if is_closed {
+        // The empty mailbox goes back with its allocations.
+        std::mem::swap(&mut *lock(&shared.mailbox), &mut mail);
+        lock(&shared.calls).hand_out(&mut mail);
+        if mail.is_closed {
             return;
         }
-        for (number, returns) in gone.drain(..) {
+        for (number, returns) in mail.gone.drain(..) {
             gateway.conn.gone(number, returns).await;
         }
-        for (zone, ask) in orphans.drain(..) {
+        for (zone, ask) in mail.orphans.drain(..) {
             gateway.give_back(zone, ask);
         }
     }
 }
 
-fn hand_out(
-    calls: &mut Calls,
-    replies: &mut Vec<(u64, Reply)>,
-    orphans: &mut Vec<(ZoneId, Ask)>,
-    is_closed: bool,
-) {
-    for (number, reply) in replies.drain(..) {
-        if let Some(waiting) = calls.waiting.get_mut(&number) {
-            waiting.reply = Some(reply);
-            waiting.wake();
-        } else {
-            orphans.extend(orphan(number, Some(reply)));
+impl Calls {
+    /// Gives each reply to its call. A grant whose call is gone becomes an orphan.
+    fn hand_out(&mut self, mail: &mut Mailbox) {
+        for (number, reply) in mail.replies.drain(..) {
+            if let Some(waiting) = self.waiting.get_mut(&number) {
+                waiting.reply = Some(reply);
+                waiting.wake();
+            } else {
+                mail.orphans.extend(orphan(number, Some(reply)));
+            }
         }
-    }
-    if is_closed {
-        calls.is_closed = true;
-        for waiting in calls.waiting.values_mut() {
-            waiting.wake();
+        if mail.is_closed {
+            self.is_closed = true;
+            self.waiting.values_mut().for_each(Waiting::wake);
         }
     }
 }

@@ -107,12 +107,14 @@ impl Write for Socket {
 }
 
 /// A counter for requests on one connection.
-#[derive(Clone, Default)]
-pub(crate) struct Count(Arc<watch::Sender<usize>>);
+#[derive(Clone)]
+pub(crate) struct Count(watch::Sender<usize>);
 
 impl Count {
-    pub(crate) fn new(count: watch::Sender<usize>) -> Self {
-        Self(Arc::new(count))
+    /// A counter at zero, and the receiver of its values.
+    pub(crate) fn new() -> (Self, watch::Receiver<usize>) {
+        let (count, counted) = watch::channel(0);
+        (Self(count), counted)
     }
 
     /// Counts one more until the result is dropped.

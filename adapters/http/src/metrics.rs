@@ -1,12 +1,9 @@
 //! Metrics for Prometheus (`docs/METRICS.md`). They do not need answers of the node, because a
 //! server in trouble is the one to look at.
 
-use axum::extract::{Request, State};
-use axum::middleware::Next;
-use axum::response::Response;
+use axum::http::StatusCode;
 use prometheus::proto::MetricFamily;
 use prometheus::{IntCounterVec, Opts, Registry};
-use std::sync::Arc;
 use std::time::Duration;
 use tenure_core::time::HostTime;
 use tenure_host::Seldom;
@@ -33,6 +30,11 @@ impl Metrics {
         }
     }
 
+    /// Counts a response.
+    pub(crate) fn count(&self, status: StatusCode) {
+        self.responses.with_label_values(&[status.as_str()]).inc();
+    }
+
     /// The current values of all metrics.
     pub(crate) fn gather(&self) -> Vec<MetricFamily> {
         self.registry.gather()
@@ -42,19 +44,4 @@ impl Metrics {
     pub(crate) fn age(&self) -> Duration {
         clock::now().since(self.began)
     }
-}
-
-/// Counts every response.
-pub(crate) async fn count(
-    State(metrics): State<Arc<Metrics>>,
-    request: Request,
-    next: Next,
-) -> Response {
-    let response = next.run(request).await;
-    let status = response.status();
-    metrics
-        .responses
-        .with_label_values(&[status.as_str()])
-        .inc();
-    response
 }

@@ -4,39 +4,30 @@
 use crate::address::is_of_zone;
 use crate::answers::TicketBody;
 use crate::context::Context;
-use crate::fields::read_body;
+use crate::fields::{BODY_PATIENCE, read_within};
 use crate::params::{IN_HEADER, Params, described};
-use crate::problem::{Answered, Problem, ProblemBody, status_of};
-use crate::request::has_no_condition;
+use crate::problem::{Answered, ProblemBody, refuse_if, status_of};
 use axum::body::Body;
 use axum::http::StatusCode;
+use axum::http::header::IF_MATCH;
 use bytes::Bytes;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::pin::Pin;
-use tenure_core::wire::codes::{self, Code};
+use tenure_core::wire::codes::{
+    BAD_PROOF, BAD_VALUE, BUSY, CONFIG_MOVED, CONFIG_UNFIT, Code, DISK_FULL, FORBIDDEN, FORGOTTEN,
+    INVALID, INVALID_COMMAND_BODY, MISSING, NO_QUORUM, NOT_FOUND, NOT_READY, OUTCOME_UNKNOWN,
+    QUOTA, REQUEST_ID_REUSED, SESSION_BUSY, SESSION_GONE, TOO_LONG, UNAUTHENTICATED, UNKNOWN_FIELD,
+    UNKNOWN_ZONE, UNSUPPORTED_MEDIA_TYPE,
+};
 
 /// The error codes of all operations that change something.
-const OF_CHANGES: &[Code] = &[
-    codes::OUTCOME_UNKNOWN,
-    codes::DISK_FULL,
-    codes::TOO_LONG,
-    codes::UNSUPPORTED_MEDIA_TYPE,
-];
+const OF_CHANGES: &[Code] = &[OUTCOME_UNKNOWN, DISK_FULL, TOO_LONG, UNSUPPORTED_MEDIA_TYPE];
 /// The error codes of all operations.
-const OF_ALL: &[Code] = &[
-    codes::BUSY,
-    codes::NO_QUORUM,
-    codes::NOT_READY,
-    codes::UNAUTHENTICATED,
-    codes::FORBIDDEN,
-];
+const OF_ALL: &[Code] = &[BUSY, NO_QUORUM, NOT_READY, UNAUTHENTICATED, FORBIDDEN];
 
 type Answering = Pin<Box<dyn Future<Output = Answered> + Send>>;
-
-/// The media types of bodies. Both have the same fields.
-const BODIES: [&str; 2] = ["application/json", "application/x-www-form-urlencoded"];
 
 /// The form of an answer.
 #[derive(Clone, Copy)]
@@ -86,11 +77,22 @@ macro_rules! operations {
     )*) => {
         /// All operations of this API.
         pub(crate) const OPERATIONS: &[Operation] = &[$(Operation {
-            fields: $crate::operation::fields_of($handler),
-            handler: |context, body| Box::pin($crate::operation::run(context, body, $handler)),
-            answer: $answer,
             $($more: $value,)*
-            ..Operation::new([stringify!($method), $path, stringify!($id), $summary, $about])
+            ..Operation {
+                method: stringify!($method),
+                path: $path,
+                id: stringify!($id),
+                is_basic: false,
+                summary: $summary,
+                about: $about,
+                headers: &[],
+                fields: $crate::operation::fields_of($handler),
+                handler: |context, body| Box::pin($crate::operation::run(context, body, $handler)),
+                needs: &[],
+                shows: &[],
+                answer: $answer,
+                refuses: &[],
+            }
         }),*];
     };
 }
@@ -115,33 +117,15 @@ pub(crate) async fn run<P: Params, F: Future<Output = Answered>>(
 }
 
 impl Operation {
-    /// An operation without fields, requirements and error codes of its own.
-    pub(crate) const fn new([method, path, id, summary, about]: [&'static str; 5]) -> Self {
-        Self {
-            method,
-            path,
-            id,
-            is_basic: false,
-            summary,
-            about,
-            headers: &[],
-            fields: &[],
-            handler: |_, _| Box::pin(async { Err(Problem::nowhere()) }),
-            needs: &[],
-            shows: &[],
-            answer: Answer::Text,
-            refuses: &[],
-        }
-    }
-
     /// Answers a request.
     pub(crate) async fn answer(&self, context: Context, body: Body) -> Answered {
         let mut said = Bytes::new();
         if self.has_fields() {
-            if !self.headers.contains(&"If-Match") {
-                has_no_condition(context.headers())?;
-            }
-            said = read_body(body).await?;
+            // The client relies on its condition, so one without effect is refused.
+            let has_condition = context.headers().contains_key(IF_MATCH);
+            let is_ignored = has_condition && !self.headers.contains(&"If-Match");
+            refuse_if(is_ignored, "If-Match", "this request supports no condition")?;
+            said = read_within(body, BODY_PATIENCE).await?;
         }
         (self.handler)(context, said).await
     }
@@ -196,44 +180,27 @@ impl Operation {
     /// The status codes of its errors, each with the error codes.
     pub(crate) fn problems(&self) -> BTreeMap<u16, Vec<&'static str>> {
         let has = |name| self.all_headers().any(|header| header == name);
-        let is_change = self.method != "GET";
-        let says = self.has_fields();
+        let (is_change, has_fields) = (self.method != "GET", self.has_fields());
         let is_of_zone = is_of_zone(self.path);
-        let sets: [(bool, &[Code]); 10] = [
-            (is_of_zone, &[codes::UNKNOWN_ZONE]),
-            (says, &[codes::BAD_VALUE, codes::UNKNOWN_FIELD]),
-            (
-                says && is_change,
-                &[codes::INVALID, codes::INVALID_COMMAND_BODY],
-            ),
-            (!self.needs.is_empty(), &[codes::MISSING]),
-            (has("Lock-Token"), &[codes::BAD_PROOF]),
-            (
-                has("Lock-Session"),
-                &[codes::BAD_PROOF, codes::SESSION_GONE, codes::MISSING],
-            ),
-            (
-                has("Idempotency-Key"),
-                &[codes::REQUEST_ID_REUSED, codes::QUOTA],
-            ),
-            (
-                self.fields.contains(&"seq"),
-                &[codes::FORGOTTEN, codes::SESSION_BUSY],
-            ),
+        let changes_config = has("If-Match") && !is_of_zone;
+        let sets: [(bool, &[Code]); 13] = [
+            (is_of_zone, &[UNKNOWN_ZONE]),
+            (has_fields, &[BAD_VALUE, UNKNOWN_FIELD]),
+            (has_fields && is_change, &[INVALID, INVALID_COMMAND_BODY]),
+            (!self.needs.is_empty(), &[MISSING]),
+            (has("Lock-Token"), &[BAD_PROOF]),
+            (has("Lock-Session"), &[BAD_PROOF, SESSION_GONE, MISSING]),
+            (has("Idempotency-Key"), &[REQUEST_ID_REUSED, QUOTA]),
+            (self.fields.contains(&"seq"), &[FORGOTTEN, SESSION_BUSY]),
             (is_change, OF_CHANGES),
-            (
-                has("If-Match") && !is_of_zone,
-                &[codes::CONFIG_MOVED, codes::CONFIG_UNFIT],
-            ),
+            (changes_config, &[CONFIG_MOVED, CONFIG_UNFIT]),
+            (true, self.refuses),
+            (is_of_zone, &[NOT_FOUND]),
+            (true, OF_ALL),
         ];
         let sets = sets.iter().filter(|(applies, _)| *applies);
-        let own = sets
-            .flat_map(|(_, set)| *set)
-            .chain(self.refuses)
-            .chain(is_of_zone.then_some(&codes::NOT_FOUND))
-            .chain(OF_ALL);
         let mut problems = BTreeMap::<u16, Vec<&str>>::new();
-        for code in own {
+        for code in sets.flat_map(|(_, set)| *set) {
             let names = problems.entry(status_of(*code).as_u16()).or_default();
             if !names.contains(&code.name) {
                 names.push(code.name);
@@ -243,7 +210,7 @@ impl Operation {
             StatusCode::URI_TOO_LONG,
             StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
         ] {
-            problems.insert(status.as_u16(), vec![codes::TOO_LONG.name]);
+            problems.insert(status.as_u16(), vec![TOO_LONG.name]);
         }
         problems
     }
@@ -279,34 +246,24 @@ impl Operation {
     }
 
     fn body(&self) -> Value {
-        let fields: Map<String, Value> = self
-            .told()
-            .map(|name| (name.to_owned(), described(name).schema()))
-            .collect();
-        let needed: Vec<&str> = self
-            .told()
-            .filter(|name| self.needs.contains(name))
-            .collect();
+        let field = |name: &str| (name.to_owned(), described(name).schema());
+        let fields: Map<String, Value> = self.told().map(field).collect();
+        let needed: Vec<&str> = self.told().filter(|it| self.needs.contains(it)).collect();
         let mut schema =
             json!({"type": "object", "properties": fields, "additionalProperties": false});
         if !needed.is_empty() {
             schema["required"] = json!(needed);
         }
         let body = json!({"schema": schema, "examples": {"example": {"value": self.example()}}});
-        let content: Map<String, Value> = BODIES
-            .iter()
-            .map(|kind| ((*kind).to_owned(), body.clone()))
-            .collect();
+        let content = json!({"application/json": body, "application/x-www-form-urlencoded": body});
         json!({"required": !needed.is_empty(), "content": content})
     }
 
     /// The fields of its example, without those in the address and the headers.
     pub(crate) fn example(&self) -> Map<String, Value> {
         let is_shown = |name: &&str| self.needs.contains(name) || self.shows.contains(name);
-        let shown = self.told().filter(is_shown);
-        shown
-            .map(|name| (name.to_owned(), described(name).example()))
-            .collect()
+        let example = |name: &str| (name.to_owned(), described(name).example());
+        self.told().filter(is_shown).map(example).collect()
     }
 
     fn responses(&self, schemas: &mut SchemaGenerator) -> Map<String, Value> {

@@ -27,7 +27,7 @@ pub(crate) enum Problem {
 
 #[derive(Debug)]
 pub(crate) struct Document {
-    code: Code,
+    pub(crate) code: Code,
     status: StatusCode,
     detail: Cow<'static, str>,
     field: Option<Cow<'static, str>>,
@@ -152,10 +152,6 @@ impl Document {
         })
     }
 
-    pub(crate) const fn code(&self) -> Code {
-        self.code
-    }
-
     fn is_worth_a_wait(&self) -> bool {
         [
             StatusCode::TOO_MANY_REQUESTS,
@@ -168,10 +164,27 @@ impl Document {
     fn is_failure(&self) -> bool {
         self.code == codes::BUSY || self.status.is_server_error()
     }
+
+    /// The response, for a request with this ID in the log.
+    pub(crate) fn response(&self, request: Option<TraceId>) -> Response {
+        let body = ProblemBody::of(self, request);
+        let mut response = document(self.status, PROBLEM, self.slot, &body);
+        let headers = response.headers_mut();
+        if self.is_worth_a_wait() {
+            headers.insert(header::RETRY_AFTER, RETRY_AFTER_S.into());
+        }
+        if self.status == StatusCode::UNAUTHORIZED {
+            headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+        }
+        if let Some(allow) = &self.allow {
+            headers.insert(header::ALLOW, allow.clone());
+        }
+        response
+    }
 }
 
 impl Problem {
-    fn new(code: Code, detail: impl Into<Cow<'static, str>>) -> Self {
+    pub(crate) fn new(code: Code, detail: impl Into<Cow<'static, str>>) -> Self {
         Self::Said(Document::new(code, detail))
     }
 
@@ -196,11 +209,6 @@ impl Problem {
     /// The log gave no answer.
     pub(crate) fn failed(failure: &Failure) -> Self {
         Self::new(codes::of_failure(failure), failure.to_string())
-    }
-
-    /// Whether there is no leader, as far as this server knows.
-    pub(crate) fn is_no_quorum(&self) -> bool {
-        self.is(codes::NO_QUORUM)
     }
 
     /// Whether it has this code.
@@ -243,7 +251,8 @@ impl Problem {
         Self::of_field(codes::BAD_VALUE, field, "it was given twice")
     }
 
-    fn of_field(
+    /// An error about one parameter, field or header.
+    pub(crate) fn of_field(
         code: Code,
         field: impl Into<Cow<'static, str>>,
         detail: impl Into<Cow<'static, str>>,
@@ -266,11 +275,6 @@ impl Problem {
         Self::new(codes::NOT_FOUND, detail)
     }
 
-    /// There is no operation and no page at this address.
-    pub(crate) fn nowhere() -> Self {
-        Self::not_found("there is nothing at this address")
-    }
-
     pub(crate) fn no_such_member() -> Self {
         Self::not_found("there is no such member")
     }
@@ -283,44 +287,10 @@ impl Problem {
 
     /// The address does not support this method, but those in `allow`.
     pub(crate) fn method_not_allowed(allow: &str) -> Self {
-        let mut document = Document::new(
-            codes::METHOD_NOT_ALLOWED,
-            format!("this address supports {allow}"),
-        );
+        let detail = format!("this address supports {allow}");
+        let mut document = Document::new(codes::METHOD_NOT_ALLOWED, detail);
         document.allow = HeaderValue::from_str(allow).ok();
         Self::Said(document)
-    }
-
-    /// The body is neither a form nor JSON.
-    pub(crate) fn media_type() -> Self {
-        let detail = "send application/json or application/x-www-form-urlencoded";
-        Self::of_field(codes::UNSUPPORTED_MEDIA_TYPE, "Content-Type", detail)
-    }
-
-    /// The server has the maximum number of connections.
-    pub(crate) fn no_place(max: usize) -> Self {
-        let detail = format!(
-            "this server has reached its limit of {max} connections: use another server, and close unused \
-             connections"
-        );
-        Self::new(codes::BUSY, detail)
-    }
-
-    /// The server is not ready yet.
-    pub(crate) fn not_ready(why: String) -> Self {
-        Self::new(codes::NOT_READY, why)
-    }
-
-    /// The node has not answered for too long.
-    pub(crate) fn hangs() -> Self {
-        let detail = "this server hangs: its main thread has not answered for 10 s";
-        Self::new(codes::NOT_READY, detail)
-    }
-
-    /// A server that only votes takes no clients.
-    pub(crate) fn only_votes() -> Self {
-        let detail = "this is a quorum-only server, which serves no clients: use another one";
-        Self::new(codes::NOT_READY, detail)
     }
 
     /// The client proved nothing at a port with TLS.
@@ -332,45 +302,28 @@ impl Problem {
         Self::new(codes::UNAUTHENTICATED, detail.to_owned())
     }
 
-    /// The certificate of the client is not valid.
-    pub(crate) fn refused_certificate(why: String) -> Self {
-        Self::new(codes::UNAUTHENTICATED, why)
-    }
-
-    /// There is no invitation with this secret.
-    pub(crate) fn not_invited() -> Self {
-        let detail = "there is no invitation with this secret, or it is too old";
-        Self::of_field(codes::NOT_INVITED, "secret", detail)
-    }
-
     /// The invitation has expired.
     pub(crate) fn invitation_over() -> Self {
         let detail = "the invitation has expired: ask for another one";
         Self::of_field(codes::INVITATION_OVER, "secret", detail)
     }
 
-    /// A server has used the invitation already. It may be this one, if it has lost its data since.
-    pub(crate) fn invitation_used(id: u64) -> Self {
-        let detail = format!(
-            "the invitation was used by server {id}: a new server needs another one. If server {id} lost \
-             its data, replace it: `tenure member replace {id}`"
-        );
-        Self::of_field(codes::INVITATION_USED, "secret", detail)
-    }
-
-    /// A server with this number is a voter already, and must not start with an empty disk.
-    pub(crate) fn no_empty_start(id: u64) -> Self {
-        let detail = format!(
-            "server {id} is a voter, and must not start with an empty data directory. If it lost its data, \
-             replace it: `tenure member replace {id}`"
-        );
-        Self::of_field(codes::CONFIG_UNFIT, "id", detail)
-    }
-
     /// `field` names another fence than the token, or than the rest of the request.
     pub(crate) fn fence_mismatch(field: &'static str) -> Self {
         let detail = format!("{field} names another fence than the rest of the request");
         Self::of_field(codes::FENCE_MISMATCH, field, detail)
+    }
+}
+
+/// Refuses a request whose `field` is wrong, or does not fit the other fields.
+pub(crate) fn refuse_if(
+    is_wrong: bool,
+    field: &'static str,
+    detail: &'static str,
+) -> Result<(), Problem> {
+    match is_wrong {
+        true => Err(Problem::bad_value(field, detail)),
+        false => Ok(()),
     }
 }
 
@@ -388,28 +341,8 @@ impl IntoResponse for Problem {
         let mut response = document.response(None);
         if document.is_failure() {
             // The layer that knows the ID of the request builds the response.
-            response
-                .extensions_mut()
-                .insert(Arc::<Document>::from(document));
-        }
-        response
-    }
-}
-
-impl Document {
-    /// The response, for a request with this ID in the log.
-    pub(crate) fn response(&self, request: Option<TraceId>) -> Response {
-        let body = ProblemBody::of(self, request);
-        let mut response = document(self.status, PROBLEM, self.slot, &body);
-        let headers = response.headers_mut();
-        if self.is_worth_a_wait() {
-            headers.insert(header::RETRY_AFTER, RETRY_AFTER_S.into());
-        }
-        if self.status == StatusCode::UNAUTHORIZED {
-            headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
-        }
-        if let Some(allow) = &self.allow {
-            headers.insert(header::ALLOW, allow.clone());
+            let failure = Arc::<Document>::from(document);
+            response.extensions_mut().insert(failure);
         }
         response
     }

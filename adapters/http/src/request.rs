@@ -3,7 +3,6 @@
 use crate::problem::Problem;
 use axum::body::Body;
 use axum::extract::Request;
-use axum::http::header::IF_MATCH;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 
@@ -19,11 +18,8 @@ pub(crate) fn parts(request: Request) -> Result<(Parts, Body), Problem> {
     let address = head.uri.path_and_query();
     if address.map_or(0, |address| address.as_str().len()) > ADDRESS_BYTES_MAX {
         let detail = format!("an address can have at most {ADDRESS_BYTES_MAX} bytes");
-        return Err(Problem::too_long(
-            StatusCode::URI_TOO_LONG,
-            "address",
-            detail,
-        ));
+        let status = StatusCode::URI_TOO_LONG;
+        return Err(Problem::too_long(status, "address", detail));
     }
     if head.uri.path().contains('\\') {
         let detail = "browsers and proxies read `\\` in an address as `/`: write %5C";
@@ -61,13 +57,4 @@ pub(crate) fn single<'a>(
 ) -> Result<Option<&'a str>, Problem> {
     let text = only(headers, name)?.map(HeaderValue::to_str).transpose();
     text.map_err(|_| Problem::bad_value(name, "it is not plain text"))
-}
-
-/// Refuses `If-Match` where it has no effect, since the client relies on it.
-pub(crate) fn has_no_condition(headers: &HeaderMap) -> Result<(), Problem> {
-    if headers.contains_key(IF_MATCH) {
-        let detail = "this request supports no condition";
-        return Err(Problem::bad_value("If-Match", detail));
-    }
-    Ok(())
 }

@@ -5,7 +5,6 @@ use crate::context::{AppState, Context};
 use crate::csrf::if_it_is_wanted;
 use crate::docs;
 use crate::handlers::health::healthy;
-use crate::metrics;
 use crate::openapi;
 use crate::problem::{Answered, Problem};
 use crate::request::parts;
@@ -20,6 +19,7 @@ use axum::middleware::{from_fn, from_fn_with_state};
 use axum::response::IntoResponse as _;
 use axum::routing::{MethodRouter, get};
 use std::sync::Arc;
+use tenure_core::wire::codes;
 use tenure_rt::sync::watch;
 
 /// What a server with the maximum number of connections still answers.
@@ -29,7 +29,6 @@ const HEALTH: [&str; 3] = ["/healthz", "/readyz", "/metrics"];
 pub(crate) fn router(state: Arc<AppState>) -> Router {
     let wanted = from_fn_with_state(Arc::clone(&state), if_it_is_wanted);
     let in_zone = from_fn_with_state(state.config.clone(), enter);
-    let counted = from_fn_with_state(Arc::clone(&state.metrics), metrics::count);
     let followed = from_fn_with_state(Arc::clone(&state.metrics), trace::follow);
     Router::new()
         .route("/", page(get(ui::home)))
@@ -45,13 +44,13 @@ pub(crate) fn router(state: Arc<AppState>) -> Router {
         .layer(from_fn(if_its_caller_is_known))
         .layer(in_zone)
         .layer(wanted)
-        .layer(counted)
         .layer(followed)
 }
 
-/// The routes of a server that already has `max` connections of clients. Operators can still check
-/// its health.
-pub(crate) fn full(state: Arc<AppState>, max: usize) -> Router {
+/// The routes of a server that already has the maximum number of connections. Operators can still
+/// check its health.
+pub(crate) fn full(state: Arc<AppState>) -> Router {
+    let max = state.places_max;
     let wanted = from_fn_with_state(Arc::clone(&state), if_it_is_wanted);
     let health = move |state: State<Arc<AppState>>, request: Request| async move {
         let path = request.uri().path();
@@ -59,7 +58,11 @@ pub(crate) fn full(state: Arc<AppState>, max: usize) -> Router {
         if HEALTH.contains(&path) {
             answer(state, request).await
         } else {
-            Err(Problem::no_place(max))
+            let detail = format!(
+                "this server has reached its limit of {max} connections: use another server, and close unused \
+                 connections"
+            );
+            Err(Problem::new(codes::BUSY, detail))
         }
     };
     Router::new()
@@ -71,7 +74,7 @@ pub(crate) fn full(state: Arc<AppState>, max: usize) -> Router {
 
 /// The routes of a server that is not ready yet.
 pub(crate) fn waiting(why: watch::Receiver<String>) -> Router {
-    let not_ready = || async move { Problem::not_ready(why.borrow().clone()) };
+    let not_ready = || async move { Problem::new(codes::NOT_READY, why.borrow().clone()) };
     Router::new()
         .route("/healthz", page(get(|| async { healthy() })))
         .fallback(not_ready)
@@ -87,12 +90,13 @@ async fn answer(State(state): State<Arc<AppState>>, request: Request) -> Answere
     let path = request.uri().path();
     let found = find(request.method(), path)?;
     if is_of_zone(path) && !state.config.now().takes_clients() {
-        return Err(Problem::only_votes());
+        let detail = "this is a quorum-only server, which serves no clients: use another one";
+        return Err(Problem::new(codes::NOT_READY, detail));
     }
     let Some((operation, name)) = found else {
         return Err(match path {
             "/v1/locks/" => Problem::bad_value("path", "the lock's name is empty"),
-            _ => Problem::nowhere(),
+            _ => Problem::not_found("there is nothing at this address"),
         });
     };
     let name = name.to_owned();

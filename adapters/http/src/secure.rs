@@ -8,6 +8,7 @@ use axum::middleware::Next;
 use std::fmt::{self, Debug, Formatter};
 use std::sync::Arc;
 use tenure_core::config::Principal;
+use tenure_core::wire::codes;
 use tenure_rt::select;
 use tenure_rt::tls::{PeerIdentity, User};
 
@@ -65,7 +66,7 @@ impl Certificate {
 /// The error for a client that is not authenticated.
 fn refused(user: User) -> Problem {
     match user {
-        User::Refused(why) => Problem::refused_certificate(why.to_string()),
+        User::Refused(why) => Problem::new(codes::UNAUTHENTICATED, why.to_string()),
         _ => Problem::unauthenticated(),
     }
 }

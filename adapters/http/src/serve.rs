@@ -96,17 +96,7 @@ pub struct Served {
 ///
 /// The address is not loopback, or the server is stopping already.
 pub async fn serve(listener: Listener, served: Served) -> Result<(), ServeError> {
-    let Served {
-        config,
-        genesis,
-        sender,
-        places,
-        peer,
-        keyring,
-        dialer,
-        given,
-        registry,
-    } = served;
+    let (sender, places) = (served.sender, served.places);
     if !listener.speaks_tls() {
         check_address(listener.local_addr()?)?;
     }
@@ -117,20 +107,20 @@ pub async fn serve(listener: Listener, served: Served) -> Result<(), ServeError>
     let max = places.max();
     let state = Arc::new(AppState {
         gateway,
-        config,
-        genesis,
-        peer,
-        dialer,
-        keyring,
-        given,
-        metrics: Arc::new(Metrics::new(registry)),
+        config: served.config,
+        genesis: served.genesis,
+        peer: served.peer,
+        dialer: served.dialer,
+        keyring: served.keyring,
+        given: served.given,
+        metrics: Arc::new(Metrics::new(served.registry)),
         survey: Survey::default(),
         pages: Pages::default(),
         wait_margin: WAIT_MARGIN,
         pulse: Pulse::new(HANGS_AFTER),
         places_max: max,
     });
-    let (full, for_the_rest) = (full(Arc::clone(&state), max), brief_places());
+    let (full, for_the_rest) = (full(Arc::clone(&state)), brief_places());
     let routes = router(state);
     loop {
         let (incoming, from) = select! { biased;

@@ -28,18 +28,14 @@ impl Survey {
         // could run at the same time.
         let round = spawn(async move {
             let mut last = last.lock().await;
-            match &*last {
-                Some(round) if round.began >= asked => Arc::clone(&round.heard),
-                _ => {
-                    let began = clock::now();
-                    let heard = Arc::<RawValue>::from(ask.await);
-                    *last = Some(Round {
-                        began,
-                        heard: Arc::clone(&heard),
-                    });
-                    heard
-                }
-            }
+            let round = match last.take() {
+                Some(round) if round.began >= asked => round,
+                _ => Round {
+                    began: clock::now(),
+                    heard: ask.await.into(),
+                },
+            };
+            Arc::clone(&last.insert(round).heard)
         });
         round.await.ok()
     }

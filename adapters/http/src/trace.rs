@@ -22,7 +22,7 @@ const REQUEST_ID: HeaderName = HeaderName::from_static("request-id");
 #[derive(Clone, Copy)]
 pub(crate) struct Traced(pub(crate) TraceId);
 
-/// Gives a request its ID, and logs its result.
+/// Gives a request its ID, and counts and logs its result.
 pub(crate) async fn follow(
     State(metrics): State<Arc<Metrics>>,
     mut request: Request,
@@ -38,9 +38,10 @@ pub(crate) async fn follow(
         answered: None,
     };
     let mut response = next.run(request).await;
+    metrics.count(response.status());
     asked.answered = Some(response.status());
     if let Some(failed) = response.extensions_mut().remove::<Arc<Document>>() {
-        asked.failed(failed.code(), &metrics.failures);
+        asked.failed(failed.code, &metrics.failures);
         *response.body_mut() = failed.response(Some(trace)).into_body();
     }
     if let Ok(name) = HeaderValue::try_from(trace.to_string()) {
@@ -59,11 +60,8 @@ fn given(headers: &HeaderMap) -> Option<TraceId> {
 /// A random ID. If none can be drawn, the request is served without one.
 fn drawn() -> TraceId {
     let mut bytes = [0; 16];
-    let drawn = getrandom::fill(&mut bytes);
-    drawn.map_or_else(
-        |_| TraceId::default(),
-        |()| TraceId(u128::from_be_bytes(bytes)),
-    )
+    let drawn = getrandom::fill(&mut bytes).map(|()| TraceId(u128::from_be_bytes(bytes)));
+    drawn.unwrap_or_default()
 }
 
 /// A request, until it is answered or its client disconnects. It does not include the query, which

@@ -4,6 +4,7 @@
 //! The files are plain ES modules with Preact and `htm`, so there is no build step. Names are
 //! inserted as text, never as markup.
 
+use crate::keys::to_hex;
 use crate::problem::{Answered, Problem};
 use crate::request::parts;
 use axum::body::Body;
@@ -15,7 +16,6 @@ use axum::http::header::{
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{Redirect, Response};
 use sha2::{Digest as _, Sha256};
-use std::fmt::Write as _;
 
 /// Clients choose the names of locks and holders. If such a name ever became markup, this policy
 /// would keep it from running scripts, loading files or sending data.
@@ -119,11 +119,7 @@ impl File {
     /// A hash of the file. People open the page rarely, and a file has some tens of kilobytes, so
     /// the hash is not stored.
     fn tag(&self) -> HeaderValue {
-        let mut tag = String::from("\"");
-        for byte in &Sha256::digest(self.text)[..8] {
-            write!(tag, "{byte:02x}").expect("a string takes all");
-        }
-        tag.push('"');
+        let tag = format!("\"{}\"", to_hex(&Sha256::digest(self.text)[..8]));
         HeaderValue::from_str(&tag).expect("hex digits in quotes are a header")
     }
 }

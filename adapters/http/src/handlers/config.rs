@@ -335,37 +335,29 @@ fn open_member(shared: &Shared) -> Option<&Member> {
 
 /// Changes the settings for the whole cluster.
 pub(crate) async fn change_policy(context: Context, fields: Box<Policy>) -> Answered {
-    let Policy {
-        members_min,
-        leader_location,
-        rights,
-        by,
-    } = *fields;
-    if rights.is_some() {
-        is_alone(
-            "rights",
-            &[members_min.is_some(), leader_location.is_some()],
-        )?;
+    let (members_min, location) = (fields.members_min, fields.leader_location);
+    if let Some(enforcement) = fields.rights {
+        is_alone("rights", &[members_min.is_some(), location.is_some()])?;
+        let change = |shared: &Shared| enforce(shared, enforcement);
+        return context.configure(fields.by, change).await;
     }
     let change = |shared: &Shared| {
-        if let Some(enforcement) = rights {
-            let open = open_member(shared).filter(|_| enforcement == Enforcement::On);
-            return match open {
-                None => Ok(Change::Enforce(enforcement)),
-                Some(open) => Err(Problem::bad_value(
-                    "rights",
-                    format!(
-                        "every program on the machine of server {} may do everything: first move that server to an \
-                         address that other machines reach",
-                        open.node
-                    ),
-                )),
-            };
-        }
         let mut policy = shared.policy().clone();
         policy.members_min = members_min.unwrap_or(policy.members_min);
-        policy.leader_location = leader_location.unwrap_or(policy.leader_location);
+        policy.leader_location = location.unwrap_or(policy.leader_location);
         Ok(Change::Policy(policy))
     };
-    context.configure(by, change).await
+    context.configure(fields.by, change).await
+}
+
+fn enforce(shared: &Shared, enforcement: Enforcement) -> Result<Change, Problem> {
+    let Some(open) = open_member(shared).filter(|_| enforcement == Enforcement::On) else {
+        return Ok(Change::Enforce(enforcement));
+    };
+    let detail = format!(
+        "every program on the machine of server {} may do everything: first move that server to an \
+         address that other machines reach",
+        open.node
+    );
+    Err(Problem::bad_value("rights", detail))
 }

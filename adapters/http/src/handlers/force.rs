@@ -3,7 +3,7 @@
 use crate::context::{Context, refused, unexpected};
 use crate::document::{documents, lossy, ok, texts};
 use crate::params::requests;
-use crate::problem::{Answered, Problem};
+use crate::problem::{Answered, Problem, refuse_if};
 use std::borrow::Cow;
 use tenure_core::ids::{Fence, SessionId};
 use tenure_core::machine::answer::Answer;
@@ -71,15 +71,11 @@ async fn take(
     after_ms: Option<u64>,
     cause: (Option<String>, Option<String>),
 ) -> Answered {
-    let fence = match (fence, context.expected_fence()?) {
-        (Some(one), Some(other)) if one != other => {
-            return Err(Problem::bad_value("If-Match", "it differs from `fence`"));
-        }
-        (one, other) => one.or(other),
-    };
-    let fence = fence.ok_or_else(|| {
-        Problem::missing("fence", "the fence of the grant to end, as `GET` shows it")
-    })?;
+    let expected = context.expected_fence()?;
+    let differs = fence.zip(expected).is_some_and(|(one, other)| one != other);
+    refuse_if(differs, "If-Match", "it differs from `fence`")?;
+    let missing = || Problem::missing("fence", "the fence of the grant to end, as `GET` shows it");
+    let fence = fence.or(expected).ok_or_else(missing)?;
     let key = context.key();
     let others = others_of(&context, &key, fence).await?;
     let ask = Ask::Force(command::Force {
@@ -150,12 +146,8 @@ fn cause_of(
     (by, reason): (Option<String>, Option<String>),
 ) -> Result<Cause, Problem> {
     let reason = reason.filter(|reason| !reason.is_empty());
-    let reason = reason.ok_or_else(|| {
-        Problem::missing(
-            "reason",
-            "a reason is required, for the logs and the history",
-        )
-    })?;
+    let detail = "a reason is required, for the logs and the history";
+    let reason = reason.ok_or_else(|| Problem::missing("reason", detail))?;
     let by = by.unwrap_or_else(|| context.holder());
     Ok(Cause { by, reason })
 }

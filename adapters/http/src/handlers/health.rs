@@ -5,7 +5,8 @@ use crate::document::{NO_STORE, documents, ok, plain};
 use crate::params::Ignored;
 use crate::problem::{Answered, Problem};
 use crate::receipt::KeySet;
-use axum::http::{HeaderValue, header};
+use axum::http::HeaderValue;
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use axum::response::{IntoResponse as _, Response};
 use prometheus::{TEXT_FORMAT, TextEncoder};
 use std::time::Duration;
@@ -44,7 +45,8 @@ pub(crate) async fn healthz(context: Context, _: Box<Ignored>) -> Answered {
         return Err(Problem::failed(&Failure::NoQuorum));
     }
     if state.pulse.is_lost(&state.gateway) {
-        return Err(Problem::hangs());
+        let detail = "this server hangs: its main thread has not answered for 10 s";
+        return Err(Problem::new(codes::NOT_READY, detail));
     }
     Ok(healthy())
 }
@@ -106,12 +108,8 @@ pub(crate) async fn metrics(context: Context, _: Box<Ignored>) -> Answered {
         tracing::error!(%error, "the metrics can't be encoded");
         Problem::failed(&Failure::Unknown)
     })?;
-    let kind = HeaderValue::from_static(TEXT_FORMAT);
-    let headers = [
-        (header::CONTENT_TYPE, kind),
-        (header::CACHE_CONTROL, NO_STORE),
-    ];
-    Ok((headers, text).into_response())
+    let kind = (CONTENT_TYPE, HeaderValue::from_static(TEXT_FORMAT));
+    Ok(([kind, (CACHE_CONTROL, NO_STORE)], text).into_response())
 }
 
 /// The keys with which receipts are signed.

@@ -9,7 +9,7 @@ use crate::context::{Context, PAGE_DEFAULT, refused, unexpected};
 use crate::cursor::LastLock;
 use crate::document::{labelled, ok};
 use crate::params::{Claim, ClaimOnOne, Inspect, Lives, requests};
-use crate::problem::{Answered, Problem};
+use crate::problem::{Answered, Problem, refuse_if};
 use bytes::Bytes;
 use tenure_core::machine::answer::Answer;
 use tenure_core::machine::command::Client;
@@ -53,31 +53,27 @@ async fn take(context: Context, locks: Parts, claim: Box<Claim>) -> Answered {
         (client, _) => client,
     };
     if claim.session.is_some() {
-        if key.is_some() {
-            let detail = "a lock of a session needs no key: the secret of the session proves it";
-            return Err(Problem::bad_value("public_key", detail));
-        }
+        let detail = "a lock of a session needs no key: the secret of the session proves it";
+        refuse_if(key.is_some(), "public_key", detail)?;
         has_number(client)?;
     }
-    let is_async = claim.r#async.unwrap_or_default();
-    if is_async && client == Client::None {
+    let (is_kept, is_async) = (client != Client::None, claim.r#async.unwrap_or_default());
+    if is_async && !is_kept {
         let detail = "`async` needs a key: the same request with it gets the final answer";
         return Err(Problem::missing("Idempotency-Key", detail));
     }
     let is_connected = matches!(claim.ttl, Some(Lives::Connected));
     let acquire = claim.acquire(locks, context.holder())?;
     if is_connected {
-        if is_async || key.is_some() || client != Client::None {
-            let detail = "a lock with ttl=connection can't have a key, a session or `async`";
-            return Err(Problem::bad_value("ttl", detail));
-        }
+        let detail = "a lock with ttl=connection can't have a key, a session or `async`";
+        refuse_if(is_async || key.is_some() || is_kept, "ttl", detail)?;
         return Box::pin(connected::acquire(&context, acquire, warnings)).await;
     }
     let wait_ms = acquire.wait_ms;
     let call = context.call(client, Ask::Acquire(acquire))?;
     let mut call = call.bound_to(key);
     let first = context.first(&mut call).await?;
-    let waits = (client != Client::None, is_async);
+    let waits = (is_kept, is_async);
     context
         .wait_for(call, first, wait_ms, waits, warnings)
         .await
@@ -90,9 +86,7 @@ pub(crate) async fn renew(context: Context, mut fields: Box<Renew>) -> Answered 
         let locks = converted(&context.key(), &mut fields)?;
         return convert(context, locks, fields).await;
     }
-    if fields.wait.is_some() {
-        return Err(Problem::bad_value("wait", "a renewal never waits"));
-    }
+    refuse_if(fields.wait.is_some(), "wait", "a renewal never waits")?;
     // A renewal is never answered from a stored result (rule 15), so the client's key is not passed
     // on. An invalid key is an error here as well.
     let numbered = (fields.session, fields.seq, fields.done_through);
@@ -127,19 +121,14 @@ fn lease_ms(lives: Lives) -> Result<u64, Problem> {
 
 /// The locks of the grant of `key`, or some of them, with their new modes.
 fn converted(key: &Key, fields: &mut Renew) -> Result<Parts, Problem> {
-    if fields.ttl.is_some() {
-        let detail =
-            "a request renews or converts: what is converted keeps what is left of its life";
-        return Err(Problem::bad_value("ttl", detail));
-    }
+    let detail = "a request renews or converts: what is converted keeps what is left of its life";
+    refuse_if(fields.ttl.is_some(), "ttl", detail)?;
     let all = fields.all.take();
     let sharing = (fields.mode, fields.permits, fields.capacity);
     let one = all.is_none().then(|| key.clone());
     let locks = locks_of(one, all, sharing)?;
-    if locks.first().key != *key {
-        let detail = "the address must name the first of these locks, in the order of names";
-        return Err(Problem::bad_value("all", detail));
-    }
+    let detail = "the address must name the first of these locks, in the order of names";
+    refuse_if(locks.first().key != *key, "all", detail)?;
     Ok(locks)
 }
 

@@ -11,11 +11,9 @@ use crate::params::{self, ROLES, requests};
 use crate::problem::{Answered, Problem};
 use crate::secure::Secure;
 use sha2::{Digest as _, Sha256};
-use std::io;
+use std::mem::take;
 use std::time::Duration;
-use tenure_core::config::{
-    AppliedChange, Change, ConfigVersion, Member, PlannedRole, Role, Shared,
-};
+use tenure_core::config::{Change, ConfigVersion, Member, PlannedRole, Role, Shared};
 use tenure_core::ids::{NodeId, Slot};
 use tenure_core::machine::answer::{Answer, Refusal};
 use tenure_core::machine::command::{Client, Configure};
@@ -23,6 +21,7 @@ use tenure_core::node::input::{Admin, Ask};
 use tenure_core::node::output::Failure;
 use tenure_core::time::ClusterTime;
 use tenure_core::values::{self, Invitation, Span};
+use tenure_core::wire::codes;
 use tenure_rt::tls::User;
 
 requests! {
@@ -135,12 +134,7 @@ pub(crate) async fn place(context: Context, fields: Box<Places>) -> Answered {
 
 /// Creates a secret with which one server may join.
 pub(crate) async fn invite(context: Context, fields: Box<Invite>) -> Answered {
-    let cluster = context.state().keyring.now().cluster;
-    let authority = cluster.as_ref().map(|secure| &*secure.authority);
-    let secret = draw_secret(authority).map_err(|error| {
-        tracing::error!(%error, "the system has no random numbers for a secret");
-        Problem::failed(&Failure::Busy)
-    })?;
+    let secret = draw_secret(context.state().keyring.now().cluster)?;
     let change = Change::Invite {
         secret_hash: hash_of(&secret),
         role: fields.role.unwrap_or_default(),
@@ -153,16 +147,10 @@ pub(crate) async fn invite(context: Context, fields: Box<Invite>) -> Answered {
 
 /// Withdraws an invitation.
 pub(crate) async fn uninvite(context: Context, fields: Box<Uninvite>) -> Answered {
-    let by_secret = fields
-        .secret
-        .map(|secret| to_hex(&hash_of(&Invitation::digits_of(&secret))));
-    let begins = by_secret.or(fields.secret_hash);
-    let begins = begins.ok_or_else(|| {
-        Problem::missing(
-            "secret",
-            "name the invitation by its `secret` or `secret_hash`",
-        )
-    })?;
+    let digest = |secret: String| to_hex(&hash_of(&Invitation::digits_of(&secret)));
+    let begins = fields.secret.map(digest).or(fields.secret_hash);
+    let detail = "name the invitation by its `secret` or `secret_hash`";
+    let begins = begins.ok_or_else(|| Problem::missing("secret", detail))?;
     let change = |shared: &Shared| {
         let invites = shared.invites().iter().map(|invite| invite.secret_hash);
         let mut found = invites.filter(|hash| to_hex(hash).starts_with(&begins));
@@ -196,8 +184,8 @@ pub(crate) async fn join(context: Context, fields: Box<Join>) -> Answered {
             if cluster.as_ref().is_some_and(|secure| !is_current(secure)) {
                 return Err(Problem::invitation_over());
             }
-            let (shared, node, (slot, now)) = let_in(&context.itself(), hash, member).await?;
-            let told = cluster.filter(|_| may_have_the_key(&shared, node, (&hash, now)));
+            let (shared, node, slot, now) = let_in(&context.itself(), hash, member).await?;
+            let told = cluster.filter(|_| may_have_the_key(&shared, node, &hash, now));
             let token_key = told.and_then(|secure| secure.token_key);
             let token_key = token_key.map(|text| text.to_string());
             (shared, node, slot, token_key)
@@ -229,16 +217,20 @@ fn waits(shared: &Shared, node: NodeId) -> bool {
 /// Whether the server that used this invitation may get the token key, which gives access to
 /// everything. An operator must have approved the server if that is required, and the invitation
 /// must not have expired. Otherwise a secret in the history of a shell would be useful for years.
-fn may_have_the_key(shared: &Shared, node: NodeId, (hash, now): (&[u8; 32], ClusterTime)) -> bool {
-    let is_good = |past: &AppliedChange| match &past.change {
+fn may_have_the_key(shared: &Shared, node: NodeId, hash: &[u8; 32], now: ClusterTime) -> bool {
+    !waits(shared, node) && invitation_ends(shared, hash).any(|end| end > now)
+}
+
+/// When the invitations with this secret expire, as far as the history has them.
+fn invitation_ends(shared: &Shared, hash: &[u8; 32]) -> impl Iterator<Item = ClusterTime> {
+    shared.history().filter_map(move |past| match &past.change {
         Change::Invite {
             secret_hash,
             ttl_ms,
             ..
-        } => secret_hash == hash && past.stamp.plus(Duration::from_millis(*ttl_ms)) > now,
-        _ => false,
-    };
-    !waits(shared, node) && shared.history().any(is_good)
+        } if secret_hash == hash => Some(past.stamp.plus(Duration::from_millis(*ttl_ms))),
+        _ => None,
+    })
 }
 
 /// The member with this number.
@@ -284,18 +276,11 @@ fn next_node(shared: &Shared) -> NodeId {
 /// The addresses of a member for its peers, for native clients and for HTTP, and its location.
 type Placed = [Option<String>; 4];
 
-fn put_places(member: &mut Member, places: Placed) {
-    let old = [
-        &mut member.peer,
-        &mut member.client,
-        &mut member.http,
-        &mut member.location,
-    ];
-    for (old, new) in old.into_iter().zip(places) {
-        if let Some(new) = new {
-            *old = new;
-        }
-    }
+fn put_places(member: &mut Member, [peer, client, http, location]: Placed) {
+    member.peer = peer.unwrap_or(take(&mut member.peer));
+    member.client = client.unwrap_or(take(&mut member.client));
+    member.http = http.unwrap_or(take(&mut member.http));
+    member.location = location.unwrap_or(take(&mut member.location));
 }
 
 /// A new member, which has at least an address for its peers.
@@ -303,10 +288,8 @@ fn reachable(places: Placed) -> Result<Member, Problem> {
     let mut member = Member::default();
     put_places(&mut member, places);
     if member.peer.is_empty() {
-        return Err(Problem::missing(
-            "peer",
-            "the address for other servers is required",
-        ));
+        let detail = "the address for other servers is required";
+        return Err(Problem::missing("peer", detail));
     }
     Ok(member)
 }
@@ -329,13 +312,15 @@ fn hash_of(secret: &str) -> [u8; 32] {
 
 /// Draws a secret of 64 hex digits. In a cluster with TLS the second half is the ID of the
 /// authority, by which a server that joins recognizes the others.
-fn draw_secret(authority: Option<&str>) -> io::Result<String> {
+fn draw_secret(cluster: Option<Secure>) -> Result<String, Problem> {
     let mut secret = [0; 32];
-    getrandom::fill(&mut secret).map_err(io::Error::other)?;
-    let secret = to_hex(&secret);
-    Ok(match authority {
-        Some(authority) => format!("{}{authority}", &secret[..32]),
-        None => secret,
+    getrandom::fill(&mut secret).map_err(|error| {
+        tracing::error!(%error, "the system has no random numbers for a secret");
+        Problem::failed(&Failure::Busy)
+    })?;
+    Ok(match cluster {
+        Some(secure) => to_hex(&secret[..16]) + &secure.authority,
+        None => to_hex(&secret),
     })
 }
 
@@ -371,23 +356,14 @@ fn came_by(shared: &Shared, hash: &[u8; 32]) -> Option<(NodeId, String)> {
 
 /// Checks that there is a valid invitation with this secret, and otherwise says why not.
 fn check_invited(shared: &Shared, hash: &[u8; 32], now: ClusterTime) -> Result<(), Problem> {
-    let mut invites = shared.invites().iter();
-    if let Some(invite) = invites.find(|invite| invite.secret_hash == *hash) {
-        let is_over = invite.until <= now;
-        return if is_over {
-            Err(Problem::invitation_over())
-        } else {
-            Ok(())
-        };
+    match shared.invites().iter().find(|it| it.secret_hash == *hash) {
+        Some(invite) if invite.until > now => Ok(()),
+        None if invitation_ends(shared, hash).next().is_none() => {
+            let detail = "there is no invitation with this secret, or it is too old";
+            Err(Problem::of_field(codes::NOT_INVITED, "secret", detail))
+        }
+        Some(_) | None => Err(Problem::invitation_over()),
     }
-    let was_there = shared.history().any(
-        |past| matches!(&past.change, Change::Invite { secret_hash, .. } if secret_hash == hash),
-    );
-    Err(if was_there {
-        Problem::invitation_over()
-    } else {
-        Problem::not_invited()
-    })
 }
 
 /// Adds a member, which replaces `old` if that is given, and returns its number. A retry gets the
@@ -420,17 +396,21 @@ async fn let_in(
     context: &Context,
     hash: [u8; 32],
     mut member: Member,
-) -> Result<(Shared, NodeId, (Slot, ClusterTime)), Problem> {
+) -> Result<(Shared, NodeId, Slot, ClusterTime), Problem> {
     for _ in 0..JOIN_TRIES {
         let (shared, slot, now) = context.read_config().await?;
         if let Some((node, peer)) = came_by(&shared, &hash) {
             let known = shared.member(node);
             let waits = known.is_some_and(|known| known.role == Role::Observer);
-            return if waits && peer == member.peer {
-                Ok((shared, node, (slot, now)))
-            } else {
-                Err(Problem::invitation_used(node.get()))
-            };
+            if waits && peer == member.peer {
+                return Ok((shared, node, slot, now));
+            }
+            // That may be this server, if it has lost its data since.
+            let detail = format!(
+                "the invitation was used by server {node}: a new server needs another one. If server {node} lost \
+                 its data, replace it: `tenure member replace {node}`"
+            );
+            return Err(Problem::of_field(codes::INVITATION_USED, "secret", detail));
         }
         check_invited(&shared, &hash, now)?;
         member.node = next_node(&shared);
@@ -462,7 +442,11 @@ async fn join_as(
     let (shared, slot, _) = context.read_config().await?;
     let found = known(&shared, node)?;
     if found.role != Role::Observer {
-        return Err(Problem::no_empty_start(node.get()));
+        let detail = format!(
+            "server {node} is a voter, and must not start with an empty data directory. If it lost its data, \
+             replace it: `tenure member replace {node}`"
+        );
+        return Err(Problem::of_field(codes::CONFIG_UNFIT, "id", detail));
     }
     if found.peer != member.peer {
         let detail = format!("server {node} is expected at {}", found.peer);

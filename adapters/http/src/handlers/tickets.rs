@@ -19,6 +19,7 @@ use tenure_core::query::{
     BlockedView, BlockerView, PlaceView, TicketPage, TicketQuery, WaitingView,
 };
 use tenure_core::values::Span;
+use tenure_core::wire::codes;
 
 requests! {
     Tickets { prefix, selector, limit, cursor, stale }
@@ -123,7 +124,7 @@ pub(crate) async fn show(context: Context, fields: Box<Place>) -> Answered {
     let mut is_stale = matches!(ask, Ask::Stale(_) | Ask::Watch(_));
     let waits = matches!(ask, Ask::Watch(_));
     let mut heard = context.read(ask).await;
-    if waits && heard.as_ref().is_err_and(Problem::is_no_quorum) {
+    if waits && heard.as_ref().is_err_and(|it| it.is(codes::NO_QUORUM)) {
         // This server may only not know the ticket yet. Then the log does.
         is_stale = false;
         heard = context.read(Query::Position { ticket }.ask(false)).await;

@@ -7,7 +7,7 @@ use crate::document::{documents, labelled, millis, ok};
 use crate::keyring::Keyring;
 use crate::keys::to_hex;
 use crate::params::{Change, Inspect, requests};
-use crate::problem::{Answered, Problem};
+use crate::problem::{Answered, Problem, refuse_if};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::time::Duration;
@@ -177,10 +177,7 @@ pub(crate) async fn add(context: Context, fields: Box<NewUser>) -> Answered {
 /// Gives a user another API key.
 pub(crate) async fn give_key(context: Context, fields: Box<NewKey>) -> Answered {
     let user = context.name()?;
-    let known = |shared: &Shared, user: &str| {
-        is_known(shared, user)?;
-        Ok(None)
-    };
+    let known = |shared: &Shared, user: &str| is_known(shared, user).map(|()| None);
     give(context, user, *fields, known).await
 }
 
@@ -270,10 +267,8 @@ fn right_of(
     if verb == Verb::Admin {
         let detail = "an admin has all rights in all zones, without limits: send `admin` alone";
         let is_alone = locks.is_empty() && zone.is_none() && limits == [None; 2];
-        return match is_alone {
-            true => Ok(Right::ADMIN),
-            false => Err(Problem::bad_value("right", detail)),
-        };
+        refuse_if(!is_alone, "right", detail)?;
+        return Ok(Right::ADMIN);
     }
     let locks = locks_named(locks.trim());
     let locks = locks.map_err(|error| Problem::bad_value("right", error.to_string()))?;

@@ -5,7 +5,7 @@ use crate::answers::WrittenBody;
 use crate::context::{Context, refused, unexpected};
 use crate::document::{ModeBody, documents, lossy, nonzero, ok};
 use crate::params::requests;
-use crate::problem::{Answered, Problem};
+use crate::problem::{Answered, Problem, refuse_if};
 use crate::receipt::ReceiptSigner;
 use axum::http::header::IF_MATCH;
 use std::borrow::Cow;
@@ -101,10 +101,8 @@ pub(crate) async fn verify(context: Context, fields: Box<Verify>) -> Answered {
     }
     let signs = fields.receipt.unwrap_or_default();
     if signs && token.is_none() {
-        return Err(Problem::missing(
-            "token",
-            "only the holder gets a receipt: send the token",
-        ));
+        let detail = "only the holder gets a receipt: send the token";
+        return Err(Problem::missing("token", detail));
     }
     context.caller((fields.session, None, None)).await?;
     let bound = token.and_then(|token| token.key);
@@ -132,12 +130,10 @@ pub(crate) async fn verify(context: Context, fields: Box<Verify>) -> Answered {
 
 /// Writes data on a lock, on behalf of its holder if there is a token.
 pub(crate) async fn write(context: Context, fields: Box<Write>) -> Answered {
-    if fields.token.is_none() && context.headers().contains_key(IF_MATCH) {
-        let detail =
-            "it needs a `Lock-Token`, and names its grant; `version` names the written data";
-        return Err(Problem::bad_value("If-Match", detail));
-    }
     let has_proof = fields.token.is_some();
+    let has_condition = context.headers().contains_key(IF_MATCH);
+    let detail = "it needs a `Lock-Token`, and names its grant; `version` names the written data";
+    refuse_if(has_condition && !has_proof, "If-Match", detail)?;
     let proof = || context.proof(fields.token, fields.signature, fields.session);
     let proof = has_proof.then(proof).transpose()?;
     let numbered = (fields.session, fields.seq, fields.done_through);
@@ -159,17 +155,13 @@ pub(crate) async fn write(context: Context, fields: Box<Write>) -> Answered {
 
 /// Lets a fence pass the gate of the lock, or removes the gate.
 pub(crate) async fn gate(context: Context, fields: Box<Gate>) -> Answered {
-    let fence = match (fields.fence, fields.remove.unwrap_or_default()) {
-        (fence, false) => Some(fence.ok_or_else(|| {
-            let detail = "the fence of the client that wants to write is required; `remove=true` removes the gate";
-            Problem::missing("fence", detail)
-        })?),
-        (None, true) => None,
-        (Some(_), true) => {
-            let detail = "give `fence` or `remove`, not both";
-            return Err(Problem::bad_value("remove", detail));
-        }
-    };
+    let (fence, removes) = (fields.fence, fields.remove.unwrap_or_default());
+    if fence.is_none() && !removes {
+        let detail = "the fence of the client that wants to write is required; `remove=true` removes the gate";
+        return Err(Problem::missing("fence", detail));
+    }
+    let detail = "give `fence` or `remove`, not both";
+    refuse_if(fence.is_some() && removes, "remove", detail)?;
     let key = context.key();
     let pass = Ask::Pass { key, fence };
     match context.decide(context.keyed()?, pass).await? {

@@ -14,14 +14,8 @@ requests! {
 /// begin.
 pub(crate) async fn put(context: Context, fields: Box<Zone>) -> Answered {
     let name = context.name()?;
-    let Zone {
-        locks,
-        tickets,
-        sessions,
-        state,
-        rate,
-        by,
-    } = *fields;
+    let (state, rate) = (fields.state, fields.rate);
+    let [locks, tickets, sessions] = [fields.locks, fields.tickets, fields.sessions];
     let has_quota = [locks, tickets, sessions].iter().any(Option::is_some);
     if state.is_some() {
         is_alone("state", &[has_quota, rate.is_some()])?;
@@ -45,5 +39,5 @@ pub(crate) async fn put(context: Context, fields: Box<Zone>) -> Answered {
         };
         Ok(Change::Zone { name, quota })
     };
-    context.configure(by, change).await
+    context.configure(fields.by, change).await
 }

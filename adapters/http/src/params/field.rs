@@ -126,25 +126,19 @@ impl Field {
 pub(super) enum Read<T> {
     /// Parses its text, or says what was expected.
     Parsed(fn(&str) -> Option<T>, &'static str),
+    /// Parses its text, or says what is wrong with it.
+    Checked(fn(&str) -> Result<T, String>),
     /// Reads it in another way, with errors of its own.
     By(fn(&Field, Given<'_>) -> Result<T, Problem>),
 }
 
 /// A field of requests, with the type that handlers get.
 pub(crate) struct Parameter<T> {
-    field: Field,
-    read: Read<T>,
+    pub(super) field: Field,
+    pub(super) read: Read<T>,
 }
 
 impl<T> Parameter<T> {
-    pub(super) const fn new(field: Field, read: Read<T>) -> Self {
-        Self { field, read }
-    }
-
-    pub(super) const fn field(&self) -> Field {
-        self.field
-    }
-
     pub(crate) const fn name(&self) -> &'static str {
         self.field.name
     }
@@ -155,6 +149,9 @@ impl<T> Parameter<T> {
             Read::Parsed(parse, expected) => {
                 let parsed = parse(&value.text(label)?);
                 parsed.ok_or_else(|| Problem::bad_value(label, expected))
+            }
+            Read::Checked(parse) => {
+                parse(&value.text(label)?).map_err(|why| Problem::bad_value(label, why))
             }
             Read::By(read) => read(&self.field.called(label), value),
         }

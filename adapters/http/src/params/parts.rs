@@ -4,7 +4,7 @@ use super::field::Field;
 use super::values::{self, mode_of};
 use crate::fields::{Given, Members, string};
 use crate::keys;
-use crate::problem::Problem;
+use crate::problem::{Problem, refuse_if};
 use serde_json::value::RawValue;
 use tenure_core::machine::key::Key;
 use tenure_core::machine::parts::{Part, Parts};
@@ -36,27 +36,18 @@ fn of_one(field: &Field, json: &RawValue) -> Result<Part, Problem> {
         if PART.contains(&&*name) && value.is_null() {
             continue;
         }
+        let count = |label| values::permits(&field.called(label), Given::Json(raw));
         let is_twice = match &*name {
             "lock" => key.replace(of_name(raw)?).is_some(),
             "key_values" => key.replace(keys::of_pairs(raw)?).is_some(),
-            "mode" => {
-                let read = values::mode(&field.called("all.mode"), value)?;
-                mode.replace(read).is_some()
-            }
-            "permits" => {
-                let read = values::permits(&field.called("all.permits"), value)?;
-                permits.replace(read).is_some()
-            }
-            "capacity" => {
-                let read = values::permits(&field.called("all.capacity"), value)?;
-                capacity.replace(read).is_some()
-            }
+            "mode" => mode
+                .replace(values::mode(&field.called("all.mode"), value)?)
+                .is_some(),
+            "permits" => permits.replace(count("all.permits")?).is_some(),
+            "capacity" => capacity.replace(count("all.capacity")?).is_some(),
             _ => return Err(Problem::unknown_field(&name, PART)),
         };
-        if is_twice {
-            let detail = "each entry needs one lock and one mode";
-            return Err(Problem::bad_value("all", detail));
-        }
+        refuse_if(is_twice, "all", "each entry needs one lock and one mode")?;
     }
     let no_lock = || Problem::missing("all.lock", "name the lock: `lock` or `key_values`");
     let key = key.ok_or_else(no_lock)?;

@@ -9,7 +9,7 @@
 )]
 
 use super::field::Form::{Bound, Digits, Flag, Json, Number, One, Pattern, Text, Time};
-use super::field::Read::{self, By, Parsed};
+use super::field::Read::{self, By, Checked, Parsed};
 use super::field::{Field, Parameter};
 use super::parts;
 use super::values::{self, Lives, Pick, ROLES};
@@ -34,6 +34,7 @@ const PLAIN: Read<String> = By(values::plain);
 const WORD: Read<String> = By(values::word);
 const FLAG: Read<bool> = Parsed(flag, "expected true or false");
 const BOUND: Read<Option<u64>> = Parsed(values::bound, "expected a number, or \"none\"");
+const SELECTOR: Read<Selector> = Checked(|text| Selector::parse(text).map_err(|it| it.to_string()));
 const SEQ: Read<RequestSeq> = Parsed(values::seq, "expected the number of a request: 1, 2, 3 …");
 
 /// The schema of typed pairs.
@@ -58,12 +59,12 @@ macro_rules! fields {
     ($($field:ident: $type:ty = $read:expr, $form:expr, $example:literal, $about:literal;)*) => {
         $(
             pub(crate) type $field = $type;
-            pub(crate) const $field: Parameter<$type> = Parameter::new(
-                Field::new(stringify!($field), $form, $example, $about),
-                $read,
-            );
+            pub(crate) const $field: Parameter<$type> = Parameter {
+                field: Field::new(stringify!($field), $form, $example, $about),
+                read: $read,
+            };
         )*
-        const FIELDS: &[Field] = &[$($field.field()),*];
+        const FIELDS: &[Field] = &[$($field.field),*];
     };
 }
 
@@ -71,7 +72,7 @@ macro_rules! fields {
 macro_rules! variants {
     ($($variant:ident: $type:ty = $read:expr, $field:ident;)*) => {$(
         pub(crate) type $variant = $type;
-        pub(crate) const $variant: Parameter<$type> = Parameter::new($field.field(), $read);
+        pub(crate) const $variant: Parameter<$type> = Parameter { field: $field.field, read: $read };
     )*};
 }
 
@@ -79,8 +80,8 @@ macro_rules! places {
     ($($name:literal, $form:expr, $example:literal, $about:literal;)*) => {
         /// What is only in addresses and headers.
         const PLACES: &[Field] = &[
-            token.field().called("Lock-Token"),
-            session.field().called("Lock-Session"),
+            token.field.called("Lock-Token"),
+            session.field.called("Lock-Session"),
             $(Field::new($name, $form, $example, $about)),*
         ];
     };
@@ -99,13 +100,14 @@ places! {
 }
 
 fields! {
-    lock: Key = By(values::lock), Text(NAME_BYTES_MAX), "deploy/prod",
+    lock: Key = Checked(|text| Key::from_text(text).map_err(|why| why.to_string())),
+        Text(NAME_BYTES_MAX), "deploy/prod",
         "The name of a lock, as in answers: any text, or pairs such as `{env=\"prod\"}`. In an address, `/` may be written as `%2F`.";
     zone: String = PLAIN, Text(ZONE_NAME_BYTES_MAX), "batch", "The name of a zone.";
-    token: TokenText = Parsed(values::token, "expected the `token` of a grant: <fence>.<64 hex digits>"),
+    token: TokenText = Parsed(|text| TokenText::parse(bare(text)), "expected the `token` of a grant: <fence>.<64 hex digits>"),
         Pattern("^[0-9]+\\.[0-9a-f]{64}(\\.[0-9a-f]{64})?$"), "17.ca978112ca1bbdcafac231b39a23dc4da786eff8147c4e72b9807785afee48bb",
         "The `token` of the grant, its secret. (A parameter `token` works too, but ends up in the logs of proxies.)";
-    session: SessionText = Parsed(values::session, "expected the `secret` of a session: <32 hex digits>.<64 hex digits>"),
+    session: SessionText = Parsed(|text| SessionText::parse(bare(text)), "expected the `secret` of a session: <32 hex digits>.<64 hex digits>"),
         Pattern("^[0-9a-f]{32}\\.[0-9a-f]{64}$"), "00000000000000010000000000000007.3f79bb7b435b05321651daefd374cdc681dc06faa65e374e38337b88ca046dea",
         "The `secret` of the session that makes this request. (A parameter `session` works too, but ends up in the logs of proxies.)";
     key_values: Key = By(values::pairs),
@@ -116,29 +118,29 @@ fields! {
     any: Pick = Parsed(Pick::named, r#"expected "first" or "random""#), One(&["first", "random"]), "first",
         "Take one of several locks: the first free one, or a random one.";
     prefix: String = PLAIN, Text(NAME_BYTES_MAX), "deploy/", "Only names that begin with this.";
-    selector: Selector = By(values::selector), Text(SELECTOR_BYTES_MAX), r#"env="prod""#,
+    selector: Selector = SELECTOR, Text(SELECTOR_BYTES_MAX), r#"env="prod""#,
         "Only locks on matching pairs, such as `env=\"prod\" and shard>=3u8`.";
-    labels: Tags = By(values::tags), Text(TAGS_BYTES_MAX), r#"{kind="gpu"}"#,
+    labels: Tags = Checked(values::tags), Text(TAGS_BYTES_MAX), r#"{kind="gpu"}"#,
         "The labels of a lock, such as `{kind=\"gpu\"}`; in a search, a condition on them, such as `kind=\"gpu\"`.";
     overlap: bool = FLAG, Flag, "true", "Lock each pair by itself, so that sets with a common pair exclude each other.";
     holder: String = By(values::text), Text(HOLDER_BYTES_MAX), "alice",
         "The holder's name, for people. Default: the user, or the client's IP address.";
-    ttl: Lives = By(values::lives), Pattern("^([0-9]+(ms|s|m|h|d)?|none|connection)$"), "60s",
+    ttl: Lives = Checked(values::lives), Pattern("^([0-9]+(ms|s|m|h|d)?|none|connection)$"), "60s",
         "The time until the lock ends without a renewal: 500 ms to 24 h; default `30s`. `none`: until it is released. `connection`: as long as the client reads this answer.";
-    expires: Span = By(values::time::<FIXED_MS_MAX>), Time, "7d",
+    expires: Span = Checked(values::time::<FIXED_MS_MAX>), Time, "7d",
         "Instead of a `ttl`: the lock ends after this time, and needs no renewal.";
-    wait: Span = By(values::time::<WAIT_MS_MAX>), Time, "20ms", "How long to wait. Default: not at all.";
+    wait: Span = Checked(values::time::<WAIT_MS_MAX>), Time, "20ms", "How long to wait. Default: not at all.";
     mode: Mode = By(values::mode), One(&["exclusive", "shared", "nl", "cr", "cw", "pr", "pw", "ex"]), "exclusive",
         "The mode of the lock. Default: `exclusive`.";
     permits: u32 = By(values::permits), Number(1, PERMITS_MAX as u64), "1",
         "The number of permits to take, of the lock's `capacity`.";
     capacity: u32 = By(values::permits), Number(1, PERMITS_MAX as u64), "3", "The number of permits that the lock has.";
     r#async: bool = FLAG, Flag, "true", "Answer 202 at once if the claim has to wait.";
-    lock_delay: Span = By(values::time::<LOCK_DELAY_MS_MAX>), Time, "5s",
+    lock_delay: Span = Checked(values::time::<LOCK_DELAY_MS_MAX>), Time, "5s",
         "How long the lock stays closed after its holder has lost it; at most 60 s.";
     priority: u8 = By(values::count), Number(0, PRIORITY_MAX as u64), "0",
         "The priority of the claim: each level counts as an arrival one minute earlier.";
-    tolerates: Tags = By(values::tags), Text(TAGS_BYTES_MAX), r#"{broken="fan"}"#,
+    tolerates: Tags = Checked(values::tags), Text(TAGS_BYTES_MAX), r#"{broken="fan"}"#,
         "Taints of the lock to accept.";
     public_key: PublicKey = Parsed(values::public_key, "expected an Ed25519 key: 64 hex digits"),
         Pattern("^[0-9a-fA-F]{64}$"), "d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a",
@@ -159,7 +161,7 @@ fields! {
     version: Version = Parsed(|text| number(text).map(Version::new), "expected the `version` of another answer"),
         Digits, "0", "Write only if the lock still has data of this `version`; `0`: only if it has none.";
     value: String = By(values::text), Text(VALUE_BYTES_MAX), "10.0.0.7:9000", "Any text; an empty one removes it.";
-    taints: Tags = By(values::tags), Text(TAGS_BYTES_MAX), r#"{broken="fan"}"#,
+    taints: Tags = Checked(values::tags), Text(TAGS_BYTES_MAX), r#"{broken="fan"}"#,
         "Reasons not to take the lock: only claims that tolerate them get it.";
     fence: Fence = Parsed(|text| number(text).map(Fence::new), "expected the `fence` of a grant"),
         Number(0, u64::MAX), "17", "The `fence` of the grant.";
@@ -172,9 +174,9 @@ fields! {
     by: String = By(values::text), Text(HOLDER_BYTES_MAX), "olga",
         "The operator's name, for people. Default: the client's IP address. Of a user it is always the user's name.";
     hard: bool = FLAG, Flag, "true", "Required, as a confirmation: the lock is taken although its holder may still rely on it.";
-    after: Span = By(values::time::<WAIT_MS_MAX>), Time, "10m", "How long the holder has to finish; at most 24 h.";
-    sort: Order = By(values::order), Text(NAME_BYTES_MAX), "-till",
-        "Sort by the values of these pairs, by `waiting()` or by `random(NUMBER)`.";
+    after: Span = Checked(values::time::<WAIT_MS_MAX>), Time, "10m", "How long the holder has to finish; at most 24 h.";
+    sort: Order = Checked(|text| Order::parse(text).map_err(|why| why.to_string())),
+        Text(NAME_BYTES_MAX), "-till", "Sort by the values of these pairs, by `waiting()` or by `random(NUMBER)`.";
     limit: usize = By(values::count), Number(1, PAGE_MAX as u64), "10", "The maximum number of entries. Default: 100.";
     cursor: String = PLAIN, Text(NAME_BYTES_MAX), "5b1c3a2e-6465",
         "The `cursor` of the previous page, which continues the same list.";
@@ -208,10 +210,10 @@ fields! {
         "For a right to `lock`: the most changes that the user can start per second, at each server. For a zone: the most claims and new sessions per second, at each server; not with other fields.";
     role: Role = Parsed(values::role, ROLES), One(&["voter", "quorum-only", "observer"]), "observer",
         "The role of the server. Default: `voter`.";
-    peer: String = By(values::address), Text(ADDRESS_BYTES_MAX), "127.0.0.1:7632", "The server's address for other servers.";
-    client: String = By(values::address), Text(ADDRESS_BYTES_MAX), "127.0.0.1:7631",
+    peer: String = Checked(values::address), Text(ADDRESS_BYTES_MAX), "127.0.0.1:7632", "The server's address for other servers.";
+    client: String = Checked(values::address), Text(ADDRESS_BYTES_MAX), "127.0.0.1:7631",
         "The server's address for native clients.";
-    http: String = By(values::address), Text(ADDRESS_BYTES_MAX), "127.0.0.1:7630", "The server's address for HTTP.";
+    http: String = Checked(values::address), Text(ADDRESS_BYTES_MAX), "127.0.0.1:7630", "The server's address for HTTP.";
     location: String = WORD, Text(LOCATION_BYTES_MAX), "au.perth.dh4", "The location of the server.";
     approve: bool = FLAG, Flag, "true", "The server can join only after an operator has approved it.";
     secret: String = PLAIN, Text(64), "252f10c83610ebca1a059c0bae8255eba2f95be4d1d7bcfa89d7248a82d9f111",
@@ -223,8 +225,8 @@ fields! {
 }
 
 variants! {
-    condition: Selector = By(values::selector), labels;
-    key_ttl: Span = Parsed(values::span, "expected a duration, such as 90d"), ttl;
-    invite_ttl: Span = Parsed(values::span, "expected a duration, such as 1h"), ttl;
+    condition: Selector = SELECTOR, labels;
+    key_ttl: Span = Parsed(|text| Span::parse(text).ok(), "expected a duration, such as 90d"), ttl;
+    invite_ttl: Span = Parsed(|text| Span::parse(text).ok(), "expected a duration, such as 1h"), ttl;
     leader: NodeId = Parsed(values::node, "expected the id of a member"), to;
 }

@@ -4,7 +4,6 @@ use super::field::Field;
 use crate::fields::Given;
 use crate::keys;
 use crate::problem::Problem;
-use std::fmt::Display;
 use std::str::FromStr;
 use tenure_core::config::Role;
 use tenure_core::ids::{NodeId, RequestSeq};
@@ -12,8 +11,7 @@ use tenure_core::limits::{PERMITS_MAX, TTL_MS_MAX, TTL_MS_MIN};
 use tenure_core::machine::command::Mode;
 use tenure_core::machine::key::Key;
 use tenure_core::machine::tags::Tags;
-use tenure_core::query::{Order, Selector};
-use tenure_core::token::{PublicKey, SessionText, TokenText};
+use tenure_core::token::PublicKey;
 use tenure_core::values::{Address, Span, bare, number};
 
 /// What the role of a member can be.
@@ -90,40 +88,31 @@ impl Lives {
     }
 }
 
-pub(super) fn lives(field: &Field, value: Given<'_>) -> Result<Lives, Problem> {
-    let text = value.text(field.name())?;
-    match bare(&text) {
+pub(super) fn lives(text: &str) -> Result<Lives, String> {
+    match bare(text) {
         "none" => return Ok(Lives::Static),
         "connection" => return Ok(Lives::Connected),
         _ => {}
     }
-    let Ok(ttl) = Span::parse(&text) else {
-        let detail = r#"expected a duration: "60s", "250ms", milliseconds as a number, "none" or "connection""#;
-        return Err(Problem::bad_value(field.name(), detail));
-    };
-    within(field, ttl, (TTL_MS_MIN, TTL_MS_MAX)).map(Lives::For)
+    let detail =
+        r#"expected a duration: "60s", "250ms", milliseconds as a number, "none" or "connection""#;
+    let ttl = Span::parse(text).map_err(|_| detail)?;
+    within(ttl, TTL_MS_MIN, TTL_MS_MAX).map(Lives::For)
 }
 
-pub(super) fn time<const MS_MAX: u64>(field: &Field, value: Given<'_>) -> Result<Span, Problem> {
-    let Ok(span) = Span::parse(&value.text(field.name())?) else {
-        let detail = r#"expected a duration: "30s", "250ms", or milliseconds as a number"#;
-        return Err(Problem::bad_value(field.name(), detail));
-    };
-    within(field, span, (0, MS_MAX))
+pub(super) fn time<const MS_MAX: u64>(text: &str) -> Result<Span, String> {
+    let detail = r#"expected a duration: "30s", "250ms", or milliseconds as a number"#;
+    within(Span::parse(text).map_err(|_| detail)?, 0, MS_MAX)
 }
 
-fn within(field: &Field, span: Span, (min, max): (u64, u64)) -> Result<Span, Problem> {
-    let ms = span.ms();
-    if (min..=max).contains(&ms) {
-        return Ok(span);
+fn within(span: Span, min: u64, max: u64) -> Result<Span, String> {
+    match span.ms() {
+        ms if (min..=max).contains(&ms) => Ok(span),
+        ms if ms < min && span.may_be_seconds() => Err(format!(
+            r#"{ms} ms; from {min} to {max}; write "{ms}s" for seconds"#
+        )),
+        ms => Err(format!("{ms} ms; from {min} to {max}")),
     }
-    let seconds = if span.may_be_seconds() && ms < min {
-        format!(r#"; write "{ms}s" for seconds"#)
-    } else {
-        String::new()
-    };
-    let detail = format!("{ms} ms; from {min} to {max}{seconds}");
-    Err(Problem::bad_value(field.name(), detail))
 }
 
 /// The lock with which a claim for any of many locks begins.
@@ -164,18 +153,6 @@ pub(super) fn seq(text: &str) -> Option<RequestSeq> {
     RequestSeq::try_from(number::<u64>(text)?).ok()
 }
 
-pub(super) fn span(text: &str) -> Option<Span> {
-    Span::parse(text).ok()
-}
-
-pub(super) fn token(text: &str) -> Option<TokenText> {
-    TokenText::parse(bare(text))
-}
-
-pub(super) fn session(text: &str) -> Option<SessionText> {
-    SessionText::parse(bare(text))
-}
-
 pub(super) fn public_key(text: &str) -> Option<PublicKey> {
     PublicKey::parse(bare(text)).filter(PublicKey::is_sound)
 }
@@ -188,35 +165,14 @@ pub(super) fn member(field: &Field, value: Given<'_>) -> Result<NodeId, Problem>
     node(&value.text(field.name())?).ok_or_else(Problem::no_such_member)
 }
 
-/// A value whose error says what is wrong with it.
-fn parsed<T, E: Display>(field: &Field, parsed: Result<T, E>) -> Result<T, Problem> {
-    parsed.map_err(|error| Problem::bad_value(field.name(), error.to_string()))
+pub(super) fn tags(text: &str) -> Result<Tags, String> {
+    let tags = Tags::from_text(text);
+    tags.map_err(|error| format!(r#"{error}: expected pairs, such as {{team="db"}}"#))
 }
 
-pub(super) fn tags(field: &Field, value: Given<'_>) -> Result<Tags, Problem> {
-    let tags = Tags::from_text(&value.text(field.name())?);
-    let tags = tags.map_err(|error| format!(r#"{error}: expected pairs, such as {{team="db"}}"#));
-    parsed(field, tags)
-}
-
-pub(super) fn address(field: &Field, value: Given<'_>) -> Result<String, Problem> {
-    let address = Address::parse(&value.text(field.name())?);
-    let address = address.map(String::from);
-    let address =
-        address.map_err(|error| format!("{error}: expected HOST:PORT, such as 127.0.0.1:7600"));
-    parsed(field, address)
-}
-
-pub(super) fn lock(field: &Field, value: Given<'_>) -> Result<Key, Problem> {
-    parsed(field, Key::from_text(&value.text(field.name())?))
-}
-
-pub(super) fn selector(field: &Field, value: Given<'_>) -> Result<Selector, Problem> {
-    parsed(field, Selector::parse(&value.text(field.name())?))
-}
-
-pub(super) fn order(field: &Field, value: Given<'_>) -> Result<Order, Problem> {
-    parsed(field, Order::parse(&value.text(field.name())?))
+pub(super) fn address(text: &str) -> Result<String, String> {
+    let address = Address::parse(text).map(String::from);
+    address.map_err(|error| format!("{error}: expected HOST:PORT, such as 127.0.0.1:7600"))
 }
 
 /// How a request wants to share a lock: a mode, or some permits of a capacity.
