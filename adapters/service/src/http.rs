@@ -57,6 +57,18 @@ struct Wanted<'a> {
     patience: Duration,
 }
 
+impl<'a> Wanted<'a> {
+    const fn new(method: &'static str, path: String, form: Vec<(&'a str, &'a str)>) -> Self {
+        Self {
+            method,
+            path,
+            form,
+            key: None,
+            patience: PATIENCE,
+        }
+    }
+}
+
 impl Http {
     /// Uses these servers, given as `host:port`.
     ///
@@ -83,16 +95,26 @@ impl Http {
         self
     }
 
-    /// The proof of a grant: its token, and a signature if the token is bound to a key.
-    fn proves(&self, held: &Held, act: Act<'_>) -> (String, Option<String>) {
-        let signed = self
-            .key
-            .as_ref()
-            .and_then(|key| held.proof.signed(key, act));
+    /// Sends a request with the proof of a grant: its token, and a signature if the token is bound to
+    /// a key.
+    async fn ask_as_holder(
+        &self,
+        method: &'static str,
+        held: &Held,
+        act: Act<'_>,
+        ttl: Option<&str>,
+    ) -> Result<Value, Error> {
+        let key = self.key.as_ref();
+        let signed = key.and_then(|key| held.proof.signed(key, act));
         let proof = signed.as_ref().unwrap_or(&held.proof);
         let signature = proof.bound.as_ref().and_then(|bound| bound.signature);
         let signature = signature.map(|signature| signature.to_string());
-        (proof.text().to_string(), signature)
+        let token = proof.text().to_string();
+        let mut form = vec![("token", token.as_str())];
+        form.extend(signature.as_deref().map(|by_key| ("signature", by_key)));
+        form.extend(ttl.map(|ttl| ("ttl", ttl)));
+        let wanted = Wanted::new(method, path_of(held.key()), form);
+        self.ask(wanted).await
     }
 
     /// Sends a request to one server after the other until one gives a final answer. All requests
@@ -145,6 +167,22 @@ impl Http {
         }
         Err(unavailable(outcome, &why))
     }
+
+    /// The position after the events of a lock so far. With `since`, first waits for an event after
+    /// that position.
+    async fn since(&self, key: &Key, since: Option<&str>) -> Result<String, Error> {
+        let (lock, wait) = (escaped(&key.to_string()), millis(WATCH));
+        let path = match since {
+            None => format!("/v1/events?lock={lock}&limit=1"),
+            Some(since) => format!("/v1/events?lock={lock}&since={since}&wait={wait}"),
+        };
+        let document = self.ask(Wanted {
+            patience: PATIENCE.saturating_add(WATCH),
+            ..Wanted::new("GET", path, Vec::new())
+        });
+        let since = document.await?["since"].as_str().map(str::to_owned);
+        since.ok_or_else(confused)
+    }
 }
 
 /// Sends a request to a server, and gives up if the server stops being ready: it may hang, or be
@@ -175,27 +213,6 @@ async fn is_not_ready(server: &str) {
             return;
         }
         pause = WAITS_ON;
-    }
-}
-
-impl Http {
-    /// The position after the events of a lock so far. With `since`, first waits for an event after
-    /// that position.
-    async fn since(&self, key: &Key, since: Option<&str>) -> Result<String, Error> {
-        let (lock, wait) = (escaped(&key.to_string()), millis(WATCH));
-        let path = match since {
-            None => format!("/v1/events?lock={lock}&limit=1"),
-            Some(since) => format!("/v1/events?lock={lock}&since={since}&wait={wait}"),
-        };
-        let document = self.ask(Wanted {
-            method: "GET",
-            path,
-            form: Vec::new(),
-            key: None,
-            patience: PATIENCE.saturating_add(WATCH),
-        });
-        let since = document.await?["since"].as_str().map(str::to_owned);
-        since.ok_or_else(confused)
     }
 }
 
@@ -238,54 +255,29 @@ impl LockService for Http {
         let document = document.await?;
         let token = document["token"].as_str().and_then(TokenText::parse);
         let token = token.ok_or_else(confused)?;
-        let key = document["lock"]
-            .as_str()
-            .and_then(|lock| Key::from_text(lock).ok());
+        let lock = document["lock"].as_str();
+        let key = lock.and_then(|lock| Key::from_text(lock).ok());
         let proof = Proof::by_text(key.ok_or_else(confused)?, token);
         let ttl = document["ttl_ms"].as_u64().map(Duration::from_millis);
         Ok(Held { proof, ttl })
     }
 
     async fn release(&self, held: &Held) -> Result<bool, Error> {
-        let (token, signature) = self.proves(held, Act::Release { all: false });
-        let mut form = vec![("token", token.as_str())];
-        form.extend(signature.as_deref().map(|by_key| ("signature", by_key)));
-        let document = self.ask(Wanted {
-            method: "DELETE",
-            path: path_of(held.key()),
-            form,
-            key: None,
-            patience: PATIENCE,
-        });
+        let document = self.ask_as_holder("DELETE", held, Act::Release { all: false }, None);
         let already = document.await?["already"].as_bool();
         already.ok_or_else(confused)
     }
 
     async fn renew(&self, held: &Held, ttl: Option<Duration>) -> Result<Duration, Error> {
-        let (token, signature) = self.proves(held, Act::Renew(ttl.map(millis)));
+        let act = Act::Renew(ttl.map(millis));
         let ttl = ttl.map(|ttl| millis(ttl).to_string());
-        let mut form = vec![("token", token.as_str())];
-        form.extend(signature.as_deref().map(|by_key| ("signature", by_key)));
-        form.extend(ttl.as_deref().map(|ttl| ("ttl", ttl)));
-        let document = self.ask(Wanted {
-            method: "PATCH",
-            path: path_of(held.key()),
-            form,
-            key: None,
-            patience: PATIENCE,
-        });
+        let document = self.ask_as_holder("PATCH", held, act, ttl.as_deref());
         let ttl_ms = document.await?["ttl_ms"].as_u64();
         ttl_ms.map(Duration::from_millis).ok_or_else(confused)
     }
 
     async fn query(&self, key: &Key) -> Result<Lock, Error> {
-        let document = self.ask(Wanted {
-            method: "GET",
-            path: path_of(key),
-            form: Vec::new(),
-            key: None,
-            patience: PATIENCE,
-        });
+        let document = self.ask(Wanted::new("GET", path_of(key), Vec::new()));
         lock_of(&document.await?).ok_or_else(confused)
     }
 
@@ -296,14 +288,8 @@ impl LockService for Http {
         let fence = fence.to_string();
         let mut form = vec![("fence", fence.as_str())];
         form.extend(token.as_deref().map(|token| ("token", token)));
-        let document = self.ask(Wanted {
-            method: "POST",
-            path: format!("{}:verify", path_of(&grant.key)),
-            form,
-            key: None,
-            patience: PATIENCE,
-        });
-        let document = document.await?;
+        let path = format!("{}:verify", path_of(&grant.key));
+        let document = self.ask(Wanted::new("POST", path, form)).await?;
         let is_held = document["held"].as_bool().ok_or_else(confused)?;
         let held = is_held.then(|| holder_of(&document).ok_or_else(confused));
         Ok(Verdict {
@@ -352,10 +338,8 @@ fn unavailable(outcome: Outcome, text: &str) -> Error {
 }
 
 fn confused() -> Error {
-    unavailable(
-        Outcome::Unknown,
-        "the server's answer does not match the request",
-    )
+    let text = "the server's answer does not match the request";
+    unavailable(Outcome::Unknown, text)
 }
 
 #[cfg(test)]

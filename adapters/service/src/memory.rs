@@ -5,13 +5,13 @@ use crate::error::Error;
 use crate::service::LockService;
 use crate::views::{Held, Holder, Lock, Verdict};
 use bytes::Bytes;
-use state::State;
+use state::{Ended, State, release};
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tenure_core::ids::{TicketId, ZoneId};
 use tenure_core::machine::answer::{Answer, Grant, Refusal};
-use tenure_core::machine::command::{Acquire, Life, Operation};
+use tenure_core::machine::command::{Acquire, Operation};
 use tenure_core::machine::key::Key;
 use tenure_core::machine::parts::Parts;
 use tenure_core::node::input::{Proof, Verify};
@@ -19,6 +19,7 @@ use tenure_core::query;
 use tenure_core::token::{Act, PrivateKey, TokenText};
 use tenure_core::wire::codes;
 use tenure_core::wire::codes::Outcome;
+use tenure_rt::sync::oneshot::error::TryRecvError;
 use tenure_rt::sync::{oneshot, watch};
 
 mod state;
@@ -89,8 +90,8 @@ impl Memory {
         self.shared.applied.send_modify(|count| *count += 1);
     }
 
-    fn decide(&self, operation: Operation) -> Result<Answer, Error> {
-        let decided = self.state().decide(operation, None);
+    fn decide(&self, operation: Operation, ended: Option<Ended>) -> Result<Answer, Error> {
+        let decided = self.state().decide(operation, ended);
         self.tell();
         decided.map_err(|what| Error::Invalid(what.to_owned()))
     }
@@ -104,10 +105,6 @@ impl Memory {
     }
 
     fn held(&self, grant: &Grant) -> Held {
-        let ttl = match grant.life {
-            Life::Lease { ttl_ms } => Some(Duration::from_millis(ttl_ms)),
-            Life::Static | Life::Fixed { .. } | Life::Session => None,
-        };
         let token = self.state().proofs.of_grant(grant);
         let key = self.key.as_ref().map(PrivateKey::public);
         let text = TokenText {
@@ -115,8 +112,7 @@ impl Memory {
             token: key.map_or(token, |key| token.bound_to(&key)),
             key,
         };
-        let proof = Proof::by_text(grant.key().clone(), text);
-        Held { proof, ttl }
+        Held::new(Proof::by_text(grant.key().clone(), text), grant.life)
     }
 }
 
@@ -128,35 +124,25 @@ impl LockService for Memory {
         } else {
             vec![claim.key]
         };
+        let parts = Parts::alike(keys, claim.mode).map_err(|why| invalid(&why))?;
         let acquire = Acquire {
             wait_ms: millis(claim.wait),
             holder: Bytes::from(claim.holder),
-            ..Acquire::of(
-                Parts::alike(keys, claim.mode).map_err(|why| invalid(&why))?,
-                claim.life,
-            )
+            ..Acquire::of(parts, claim.life)
         };
         let (ended, end) = oneshot::channel();
-        let decided = self
-            .state()
-            .decide(Operation::Acquire(acquire), Some(ended));
-        self.tell();
-        let mut answer = decided.map_err(|what| Error::Invalid(what.to_owned()))?;
+        let mut answer = self.decide(Operation::Acquire(acquire), Some(ended))?;
         if let Answer::Queued { ticket, .. } = answer {
             let mut waiting = Waiting {
                 memory: self,
                 ticket,
                 end,
-                is_over: false,
             };
-            let ended = (&mut waiting.end).await;
-            waiting.is_over = true;
-            answer = ended.map_err(|_| confused())?;
+            answer = (&mut waiting.end).await.map_err(|_| confused())?;
         }
         match answer {
             Answer::Granted(grant) => Ok(self.held(&grant)),
-            Answer::Refused(refusal) => Err(error_of(&refusal)),
-            _ => Err(confused()),
+            answer => Err(error_of(&answer)),
         }
     }
 
@@ -164,10 +150,9 @@ impl LockService for Memory {
         self.checked(&held.proof, Act::Release { all: true })?;
         let Proof { key, fence, .. } = held.proof.clone();
         let all = true;
-        match self.decide(Operation::Release { key, fence, all })? {
+        match self.decide(Operation::Release { key, fence, all }, None)? {
             Answer::Released { already, .. } => Ok(already),
-            Answer::Refused(refusal) => Err(error_of(&refusal)),
-            _ => Err(confused()),
+            answer => Err(error_of(&answer)),
         }
     }
 
@@ -175,10 +160,9 @@ impl LockService for Memory {
         let ttl_ms = ttl.map(millis);
         self.checked(&held.proof, Act::Renew(ttl_ms))?;
         let Proof { key, fence, .. } = held.proof.clone();
-        match self.decide(Operation::Renew { key, fence, ttl_ms })? {
+        match self.decide(Operation::Renew { key, fence, ttl_ms }, None)? {
             Answer::Renewed { ttl_ms, .. } => Ok(Duration::from_millis(ttl_ms)),
-            Answer::Refused(refusal) => Err(error_of(&refusal)),
-            _ => Err(confused()),
+            answer => Err(error_of(&answer)),
         }
     }
 
@@ -216,27 +200,19 @@ struct Waiting<'a> {
     memory: &'a Memory,
     ticket: TicketId,
     end: oneshot::Receiver<Answer>,
-    is_over: bool,
 }
 
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
-        if self.is_over {
-            return;
-        }
+        let ticket = self.ticket;
         let operation = match self.end.try_recv() {
             // The claim was granted, and its caller did not read the answer.
-            Ok(Answer::Granted(grant)) => Operation::Release {
-                key: grant.key().clone(),
-                fence: grant.fence,
-                all: true,
-            },
-            Ok(_) => return,
-            Err(_) => Operation::Cancel {
-                ticket: self.ticket,
-            },
+            Ok(Answer::Granted(grant)) => release(&grant),
+            // The claim was refused, or its caller has the answer.
+            Ok(_) | Err(TryRecvError::Closed) => return,
+            Err(TryRecvError::Empty) => Operation::Cancel { ticket },
         };
-        let decided = self.memory.decide(operation);
+        let decided = self.memory.decide(operation, None);
         debug_assert!(
             decided.is_ok(),
             "a claim of this program can be released or cancelled"
@@ -244,7 +220,11 @@ impl Drop for Waiting<'_> {
     }
 }
 
-fn error_of(refusal: &Refusal) -> Error {
+/// The error for an answer that is not the expected success.
+fn error_of(answer: &Answer) -> Error {
+    let Answer::Refused(refusal) = answer else {
+        return confused();
+    };
     let by = match refusal {
         Refusal::Held { by } | Refusal::WaitTimeout { by } => by.iter().map(Holder::from).collect(),
         _ => Vec::new(),

@@ -1,11 +1,11 @@
 //! A cluster, over the native protocol.
 
-use crate::claim::{Claim, millis};
+use crate::claim::Claim;
 use crate::error::Error;
 use crate::service::LockService;
 use crate::views::{Held, Holder, Lock, Verdict};
 use std::time::Duration;
-use tenure_client::{Client, Failed, Options};
+use tenure_client::{Client, Error as ClientError, Failed, Options};
 use tenure_core::machine::command::Life;
 use tenure_core::machine::key::Key;
 use tenure_core::node::input::Verify;
@@ -40,12 +40,10 @@ impl Native {
 impl LockService for Native {
     async fn acquire(&self, claim: Claim) -> Result<Held, Error> {
         let request = self.client.lock_key(claim.key).mode(claim.mode);
-        let request = request.wait(claim.wait).holder(&claim.holder).no_renewal();
-        let request = if claim.overlaps {
-            request.overlapping()
-        } else {
-            request
-        };
+        let mut request = request.wait(claim.wait).holder(&claim.holder).no_renewal();
+        if claim.overlaps {
+            request = request.overlapping();
+        }
         let request = match claim.life {
             Life::Lease { ttl_ms } => request.ttl(Duration::from_millis(ttl_ms)),
             Life::Static => request.forever(),
@@ -53,12 +51,8 @@ impl LockService for Native {
             Life::Session => return Err(Error::Invalid("a session's lock has no ttl".into())),
         };
         let guard = request.acquire().await.map_err(|error| error_of(&error))?;
-        let ttl = match guard.grant().life {
-            Life::Lease { ttl_ms } => Some(Duration::from_millis(ttl_ms)),
-            Life::Static | Life::Fixed { .. } | Life::Session => None,
-        };
-        let proof = guard.leave();
-        Ok(Held { proof, ttl })
+        let life = guard.grant().life;
+        Ok(Held::new(guard.leave(), life))
     }
 
     async fn release(&self, held: &Held) -> Result<bool, Error> {
@@ -67,7 +61,6 @@ impl LockService for Native {
     }
 
     async fn renew(&self, held: &Held, ttl: Option<Duration>) -> Result<Duration, Error> {
-        let ttl = ttl.map(|ttl| Duration::from_millis(millis(ttl)));
         let renewed = self.client.renew(held.proof.clone(), ttl).await;
         let renewed = renewed.map_err(|error| error_of(&error))?;
         Ok(renewed.ttl)
@@ -100,7 +93,7 @@ impl LockService for Native {
     }
 }
 
-fn error_of(error: &tenure_client::Error) -> Error {
+fn error_of(error: &ClientError) -> Error {
     let text = error.to_string();
     if let Some(no) = error.rejection() {
         let by = no.by.iter().map(Holder::from).collect();
@@ -113,26 +106,21 @@ fn error_of(error: &tenure_client::Error) -> Error {
         }
         return Error::of_code(code, &no.code.to_string(), no.text.clone(), by);
     }
-    match error {
-        tenure_client::Error::Key(_)
-        | tenure_client::Error::Options(_)
-        | tenure_client::Error::Failed(Failed::Invalid(_) | Failed::NotMine(_)) => {
-            Error::Invalid(text)
+    let outcome = match error {
+        ClientError::Key(_)
+        | ClientError::Options(_)
+        | ClientError::Failed(Failed::Invalid(_) | Failed::NotMine(_)) => {
+            return Error::Invalid(text);
         }
-        tenure_client::Error::Random(_)
-        | tenure_client::Error::Failed(
-            Failed::Busy | Failed::TooLate | Failed::TimedOut { sent: false },
-        ) => Error::Unavailable {
-            outcome: Outcome::NotApplied,
-            text,
-        },
-        tenure_client::Error::Failed(
+        ClientError::Random(_)
+        | ClientError::Failed(Failed::Busy | Failed::TooLate | Failed::TimedOut { sent: false }) => {
+            Outcome::NotApplied
+        }
+        ClientError::Failed(
             Failed::Rejected(_) | Failed::SessionLost | Failed::TimedOut { sent: true },
         )
-        | tenure_client::Error::Confused
-        | tenure_client::Error::Closed => Error::Unavailable {
-            outcome: Outcome::Unknown,
-            text,
-        },
-    }
+        | ClientError::Confused
+        | ClientError::Closed => Outcome::Unknown,
+    };
+    Error::Unavailable { outcome, text }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 use tenure_core::ids::{Fence, TicketId};
 use tenure_core::machine::answer::Blocker;
-use tenure_core::machine::command::Mode;
+use tenure_core::machine::command::{Life, Mode};
 use tenure_core::machine::key::Key;
 use tenure_core::node::input::{Proof, Verify};
 use tenure_core::query;
@@ -19,6 +19,14 @@ pub struct Held {
 }
 
 impl Held {
+    pub(crate) const fn new(proof: Proof, life: Life) -> Self {
+        let ttl = match life {
+            Life::Lease { ttl_ms } => Some(Duration::from_millis(ttl_ms)),
+            Life::Static | Life::Fixed { .. } | Life::Session => None,
+        };
+        Self { proof, ttl }
+    }
+
     /// The key of the lock.
     pub const fn key(&self) -> &Key {
         &self.proof.key

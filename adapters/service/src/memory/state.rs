@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tenure_core::entry::{Entry, EntryKind};
 use tenure_core::ids::{Boot, NodeId, TicketId};
-use tenure_core::machine::answer::{Answer, Event};
+use tenure_core::machine::answer::{Answer, Event, Grant};
 use tenure_core::machine::command::{Client, Command, CommandId, Operation, Validity};
 use tenure_core::machine::{Machine, codec};
 use tenure_core::node::{Proofs, Secrets};
@@ -17,6 +17,9 @@ use tenure_rt::sync::oneshot;
 /// Counts the instances, to give each its own tokens.
 static MADE: AtomicU64 = AtomicU64::new(0);
 
+/// Takes the result of a claim that waited.
+pub(super) type Ended = oneshot::Sender<Answer>;
+
 #[derive(Debug)]
 pub(super) struct State {
     pub(super) machine: Machine,
@@ -25,7 +28,7 @@ pub(super) struct State {
     pub(super) now: ClusterTime,
     /// The number of the last command.
     seq: u64,
-    waiting: BTreeMap<TicketId, oneshot::Sender<Answer>>,
+    waiting: BTreeMap<TicketId, Ended>,
 }
 
 impl State {
@@ -47,17 +50,17 @@ impl State {
     pub(super) fn decide(
         &mut self,
         operation: Operation,
-        ended: Option<oneshot::Sender<Answer>>,
+        ended: Option<Ended>,
     ) -> Result<Answer, &'static str> {
-        let (command_id, command) = self.command(operation);
+        let command = self.command(operation);
         command.check()?;
         let (mut answer, mut after) = (None, Vec::new());
-        for event in self.apply(self.now, &[codec::encode(&command)]) {
+        for event in self.apply(&[codec::encode(&command)]) {
             match event {
                 Event::Answered {
                     command_id: to,
                     answer: is,
-                } if to == command_id => answer = Some(is),
+                } if to == command.command_id => answer = Some(is),
                 other => after.push(other),
             }
         }
@@ -74,33 +77,32 @@ impl State {
         let then = self.now.plus(time);
         while let Some(due) = self.machine.next_deadline().filter(|due| *due <= then) {
             self.now = self.now.max(due);
-            let events = self.apply(self.now, &[]);
+            let events = self.apply(&[]);
             self.follow(events);
         }
         self.now = then;
-        let events = self.apply(then, &[]);
+        let events = self.apply(&[]);
         self.follow(events);
     }
 
-    fn command(&mut self, operation: Operation) -> (CommandId, Command) {
+    fn command(&mut self, operation: Operation) -> Command {
         self.seq += 1;
         let command_id = CommandId {
             node: NodeId::new(1),
             boot: Boot::new(1),
             seq: self.seq,
         };
-        let command = Command {
+        Command {
             validity: Validity::ALWAYS,
             zone: ZONE,
             principal: Bytes::new(),
             client: Client::None,
             command_id,
             operation,
-        };
-        (command_id, command)
+        }
     }
 
-    fn apply(&mut self, stamp: ClusterTime, commands: &[Bytes]) -> Vec<Event> {
+    fn apply(&mut self, commands: &[Bytes]) -> Vec<Event> {
         let kind = if commands.is_empty() {
             EntryKind::Noop
         } else {
@@ -108,7 +110,7 @@ impl State {
         };
         let mut events = Vec::new();
         let slot = self.machine.applied().next();
-        let entry = Entry::new(kind, stamp, commands);
+        let entry = Entry::new(kind, self.now, commands);
         self.machine.apply(slot, &entry, &mut events);
         events
     }
@@ -133,10 +135,7 @@ impl State {
                     let Some(Answer::Granted(grant)) = unheard else {
                         continue;
                     };
-                    let key = grant.key().clone();
-                    let fence = grant.fence;
-                    let all = true;
-                    Operation::Release { key, fence, all }
+                    release(&grant)
                 }
                 Event::Answered { .. }
                 | Event::Revoked { .. }
@@ -144,9 +143,14 @@ impl State {
                 | Event::SessionExpired { .. }
                 | Event::SessionKilled { .. } => continue,
             };
-            let (_, command) = self.command(operation);
-            let bytes = codec::encode(&command);
-            events.extend(self.apply(self.now, &[bytes]));
+            let bytes = codec::encode(&self.command(operation));
+            events.extend(self.apply(&[bytes]));
         }
     }
+}
+
+/// Releases a grant that its caller did not get.
+pub(super) fn release(grant: &Grant) -> Operation {
+    let (key, fence, all) = (grant.key().clone(), grant.fence, true);
+    Operation::Release { key, fence, all }
 }
