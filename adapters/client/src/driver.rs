@@ -82,6 +82,16 @@ pub(crate) struct Reply {
     pub(crate) news: Vec<watch::Receiver<News>>,
 }
 
+impl Reply {
+    /// The answer of the log to a request that changes something.
+    pub(crate) fn decided(self) -> Result<Answer, Error> {
+        match self.word {
+            ServerMessage::Decided { answer, .. } => Ok(answer),
+            _ => Err(Error::Confused),
+        }
+    }
+}
+
 /// The grants that an answer contains.
 pub(crate) fn granted(word: &ServerMessage) -> &[Grant] {
     match word {
@@ -211,15 +221,14 @@ pub(crate) fn start(
     inbox: mpsc::Receiver<Command>,
     handles: mpsc::Receiver<Infallible>,
 ) -> Result<Shown, Error> {
-    let settings = options.settings();
+    let settings = options.settings;
     if settings.servers == 0 {
         return Err(Error::Options("no endpoints were given"));
     }
     let identifier = settings.session.as_ref().map(|session| &session.identifier);
     if identifier.is_some_and(|identifier| identifier.len() > IDENTIFIER_BYTES_MAX) {
-        return Err(Error::Options(
-            "the session's identifier is longer than 1 KiB",
-        ));
+        let what = "the session's identifier is longer than 1 KiB";
+        return Err(Error::Options(what));
     }
     let farewell = settings.patience;
     let seed = getrandom::u64().map_err(Error::Random)?;
@@ -377,8 +386,7 @@ impl Driver {
     /// Releases a grant whose guards are gone.
     fn release(&mut self, fence: Fence) {
         if !self.is_away && self.client.belief(fence).is_some() {
-            let (call, want) = (self.own_call(), Want::Release { fence });
-            self.take(Input::Call { call, want });
+            self.own_call(Want::Release { fence });
         }
         self.forget(fence);
     }
@@ -390,16 +398,22 @@ impl Driver {
         }
     }
 
-    fn own_call(&mut self) -> CallId {
+    /// Makes a call of the task itself.
+    fn own_call(&mut self, want: Want) {
         self.own_calls -= 1;
-        CallId(self.own_calls)
+        let call = CallId(self.own_calls);
+        self.take(Input::Call { call, want });
+    }
+
+    fn down(&mut self, link: LinkId) {
+        self.world.wire = Wire::None;
+        self.take(Input::Down { link });
     }
 
     /// Connects anew, because the client has another API key.
     fn reconnect(&mut self) {
         if let Wire::Connecting(link, _) | Wire::Up(link, _) = self.world.wire {
-            self.world.wire = Wire::None;
-            self.take(Input::Down { link });
+            self.down(link);
         }
     }
 
@@ -416,8 +430,7 @@ impl Driver {
             }
             Err(error) => {
                 tracing::debug!(%error, "a server can't be reached");
-                self.world.wire = Wire::None;
-                self.take(Input::Down { link });
+                self.down(link);
                 if self.refusals.add(&error, belief::now()) {
                     self.take(Input::NoServer);
                 }
@@ -438,8 +451,7 @@ impl Driver {
             Ok(Exchange::Written) => {}
             Ok(Exchange::Ended) | Err(_) => {
                 tracing::debug!("the connection to a server ended");
-                self.world.wire = Wire::None;
-                self.take(Input::Down { link });
+                self.down(link);
             }
         }
     }
@@ -564,8 +576,7 @@ impl Driver {
                 let session = self.client.session().filter(|_| !self.is_away);
                 if session.is_some() && session != closed {
                     closed = session;
-                    let (call, want) = (self.own_call(), Want::CloseSession);
-                    self.take(Input::Call { call, want });
+                    self.own_call(Want::CloseSession);
                 }
                 self.settle();
                 if self.client.is_settled() {

@@ -244,18 +244,17 @@ impl Guard {
     ///
     /// No server answered yet. The client releases the lock as soon as one does.
     pub async fn release(self) -> Result<bool, Error> {
-        let want = Want::Ask(Ask::release(self.proof()));
-        self.give_back(want).await
+        self.give_back(false).await
     }
 
-    async fn give_back(mut self, want: Want) -> Result<bool, Error> {
+    /// Releases one entry of the grant, or `all`.
+    async fn give_back(mut self, all: bool) -> Result<bool, Error> {
+        let proof = self.proof();
+        let want = Want::Ask(Ask::Release { proof, all });
         let asked = self.client.ask(want).await?;
         self.held = false; // before that, dropping the guard releases it
-        match asked.end().await?.word {
-            ServerMessage::Decided {
-                answer: Answer::Released { already, .. },
-                ..
-            } => Ok(already),
+        match asked.end().await?.decided()? {
+            Answer::Released { already, .. } => Ok(already),
             _ => Err(Error::Confused),
         }
     }
@@ -288,11 +287,7 @@ impl Guard {
     ///
     /// No server answered yet. The client releases the lock as soon as one does.
     pub async fn release_all(self) -> Result<bool, Error> {
-        let want = Want::Ask(Ask::Release {
-            proof: self.proof(),
-            all: true,
-        });
-        self.give_back(want).await
+        self.give_back(true).await
     }
 
     /// Keeps the lock after this process has ended. The client neither renews nor releases it: it

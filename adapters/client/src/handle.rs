@@ -101,7 +101,7 @@ impl Client {
 
     pub(crate) fn start(options: Options, resumed: Option<SessionText>) -> Result<Self, Error> {
         let has_session = options.has_session();
-        let key = options.key.as_ref().map(PrivateKey::public);
+        let key = options.settings.key.as_ref().map(PrivateKey::public);
         let (commands, inbox) = mpsc::channel(WORDS_QUEUED_MAX);
         let (handle, handles) = mpsc::channel(1);
         let shown = driver::start(options, resumed, inbox, handles)?;
@@ -156,7 +156,7 @@ impl Client {
     ///
     /// The proof is wrong, or no server answered.
     pub async fn release(&self, proof: Proof) -> Result<bool, Error> {
-        match self.decide(Want::Ask(Ask::release(proof))).await? {
+        match self.decide(Ask::release(proof)).await? {
             Answer::Released { already, .. } => Ok(already),
             _ => Err(Error::Confused),
         }
@@ -172,7 +172,7 @@ impl Client {
     /// client could not get everything that it waits for: then nothing changes. Or no server
     /// answered.
     pub async fn transfer(&self, proof: Proof, to: TicketId) -> Result<(), Error> {
-        match self.decide(Want::Ask(Ask::Transfer { proof, to })).await? {
+        match self.decide(Ask::Transfer { proof, to }).await? {
             Answer::Transferred { .. } => Ok(()),
             _ => Err(Error::Confused),
         }
@@ -186,7 +186,7 @@ impl Client {
     /// The proof is wrong, the grant is not held or not a lease, or no server answered.
     pub async fn renew(&self, proof: Proof, ttl: Option<Duration>) -> Result<Renewed, Error> {
         let ttl_ms = ttl.map(millis);
-        match self.decide(Want::Ask(Ask::Renew { proof, ttl_ms })).await? {
+        match self.decide(Ask::Renew { proof, ttl_ms }).await? {
             Answer::Renewed {
                 ttl_ms, revoked_ms, ..
             } => Ok(Renewed {
@@ -217,22 +217,17 @@ impl Client {
         wait: Duration,
     ) -> Result<Option<(Grant, Proof)>, Error> {
         let convert = proof.convert(parts, millis(wait));
-        match self.call(Want::Ask(Ask::Convert(convert))).await?.word {
-            ServerMessage::Decided {
-                answer: Answer::Granted(grant),
-                token: Some(token),
-                ..
-            } => {
-                let proof = Proof {
-                    bound: self.bound(),
-                    ..Proof::of(&grant, token)
-                };
+        let reply = self.call(Want::Ask(Ask::Convert(convert))).await?;
+        let ServerMessage::Decided { answer, token, .. } = reply.word else {
+            return Err(Error::Confused);
+        };
+        match (answer, token) {
+            (Answer::Granted(grant), Some(token)) => {
+                let mut proof = Proof::of(&grant, token);
+                proof.bound = self.bound();
                 Ok(Some((grant, proof)))
             }
-            ServerMessage::Decided {
-                answer: Answer::Converted { .. },
-                ..
-            } => Ok(None),
+            (Answer::Converted { .. }, _) => Ok(None),
             _ => Err(Error::Confused),
         }
     }
@@ -244,9 +239,7 @@ impl Client {
     ///
     /// The lock is not shared by permits (`codes::NO_PERMITS`), or no server answered.
     pub async fn resize(&self, key: Key, capacity: u32) -> Result<(), Error> {
-        self.decide(Want::Ask(Ask::Resize { key, capacity }))
-            .await
-            .map(drop)
+        self.decide(Ask::Resize { key, capacity }).await.map(drop)
     }
 
     /// Ends the wait of a claim, whichever client made it, except claims of another session. Its
@@ -256,9 +249,7 @@ impl Client {
     ///
     /// The ticket does not wait any more (`codes::NO_SUCH_TICKET`), or no server answered.
     pub async fn cancel(&self, ticket: TicketId) -> Result<(), Error> {
-        self.decide(Want::Ask(Ask::Cancel { ticket }))
-            .await
-            .map(drop)
+        self.decide(Ask::Cancel { ticket }).await.map(drop)
     }
 
     /// Takes a lock from its holder. Without [`Force::after_ms`] this happens at once, while the
@@ -270,7 +261,7 @@ impl Client {
     /// The lock is not held under this fence; the lock is static and the request gives its holder
     /// time to finish (`codes::NOT_LEASED`); the request has no reason; or no server answered.
     pub async fn force_unlock(&self, force: Force) -> Result<Forced, Error> {
-        match self.decide(Want::Ask(Ask::Force(force))).await? {
+        match self.decide(Ask::Force(force)).await? {
             Answer::Forced {
                 fence,
                 holder,
@@ -295,7 +286,7 @@ impl Client {
     /// There is no such session (`codes::NO_SUCH_SESSION`), the request has no reason, or no server
     /// answered.
     pub async fn kill_session(&self, kill: Kill) -> Result<Killed, Error> {
-        match self.decide(Want::Ask(Ask::Kill(kill))).await? {
+        match self.decide(Ask::Kill(kill)).await? {
             Answer::Killed {
                 session,
                 identifier,
@@ -328,7 +319,7 @@ impl Client {
         proof: Option<Proof>,
     ) -> Result<Version, Error> {
         let write = Box::new(write);
-        match self.decide(Want::Ask(Ask::Write { write, proof })).await? {
+        match self.decide(Ask::Write { write, proof }).await? {
             Answer::Written { version } => Ok(version),
             _ => Err(Error::Confused),
         }
@@ -343,9 +334,7 @@ impl Client {
     /// A later holder passed the gate, the fence was never granted, or no server answered.
     pub async fn pass(&self, key: Key, fence: Fence) -> Result<(), Error> {
         let fence = Some(fence);
-        self.decide(Want::Ask(Ask::Pass { key, fence }))
-            .await
-            .map(drop)
+        self.decide(Ask::Pass { key, fence }).await.map(drop)
     }
 
     /// Removes the gate of a lock. Earlier holders of the lock pass again.
@@ -355,9 +344,7 @@ impl Client {
     /// No server answered.
     pub async fn remove_gate(&self, key: Key) -> Result<(), Error> {
         let fence = None;
-        self.decide(Want::Ask(Ask::Pass { key, fence }))
-            .await
-            .map(drop)
+        self.decide(Ask::Pass { key, fence }).await.map(drop)
     }
 
     /// A leader election on the lock with this path.
@@ -429,7 +416,7 @@ impl Client {
     ///
     /// There is no session, or no server answered.
     pub async fn close_session(&self) -> Result<(), Error> {
-        self.decide(Want::CloseSession).await.map(drop)
+        self.call(Want::CloseSession).await?.decided().map(drop)
     }
 
     /// Waits until everything is settled: the locks of guards are released, the outcome of
@@ -446,11 +433,8 @@ impl Client {
         while ended.changed().await.is_ok() {}
     }
 
-    pub(crate) async fn decide(&self, want: Want) -> Result<Answer, Error> {
-        match self.call(want).await?.word {
-            ServerMessage::Decided { answer, .. } => Ok(answer),
-            _ => Err(Error::Confused),
-        }
+    async fn decide(&self, ask: Ask) -> Result<Answer, Error> {
+        self.call(Want::Ask(ask)).await?.decided()
     }
 
     /// Makes a call and waits for its result. If the caller drops the future, a waiting claim
@@ -477,7 +461,8 @@ impl Client {
         Ok(Asked {
             client: self.inner(),
             call,
-            answered: Some(answered),
+            answered,
+            is_over: false,
         })
     }
 
@@ -508,18 +493,16 @@ impl Client {
 pub(crate) struct Asked {
     client: Client,
     call: CallId,
-    /// `None` after the result was received.
-    answered: Option<oneshot::Receiver<Result<Reply, Failed>>>,
+    answered: oneshot::Receiver<Result<Reply, Failed>>,
+    /// Whether the result was received.
+    is_over: bool,
 }
 
 impl Asked {
     /// Waits for the result of the call.
     pub(crate) async fn end(mut self) -> Result<Reply, Error> {
-        let Some(answered) = &mut self.answered else {
-            return Err(Error::Closed);
-        };
-        let reply = answered.await;
-        self.answered = None;
+        let reply = (&mut self.answered).await;
+        self.is_over = true;
         reply.map_err(|_| Error::Closed)?.map_err(Error::Failed)
     }
 }
@@ -528,12 +511,12 @@ impl Drop for Asked {
     /// The caller does not wait any more. The result may already be here: then the locks that it
     /// granted are released.
     fn drop(&mut self) {
-        let Some(mut answered) = self.answered.take() else {
+        if self.is_over {
             return;
-        };
-        answered.close();
+        }
+        self.answered.close();
         let call = self.call;
-        match answered.try_recv() {
+        match self.answered.try_recv() {
             Ok(reply) => {
                 let grants = reply.iter().flat_map(|reply| granted(&reply.word));
                 for grant in grants {

@@ -203,23 +203,19 @@ impl LockRequest {
         let acquire = self.claim()?;
         let place = client.place_for_guard()?;
         let mut reply = client.call(Want::Acquire { acquire, renew }).await?;
-        match (reply.word, reply.news.pop()) {
-            (
-                ServerMessage::Decided {
-                    answer: Answer::Granted(grant),
-                    token: Some(token),
-                    slot,
-                },
-                Some(news),
-            ) => Ok(Guard::new(
-                (client.inner(), place),
-                grant,
-                token,
+        let (
+            ServerMessage::Decided {
+                answer: Answer::Granted(grant),
+                token: Some(token),
                 slot,
-                news,
-            )),
-            _ => Err(Error::Confused),
-        }
+            },
+            Some(news),
+        ) = (reply.word, reply.news.pop())
+        else {
+            return Err(Error::Confused);
+        };
+        let of = (client.inner(), place);
+        Ok(Guard::new(of, grant, token, slot, news))
     }
 
     /// Tells what this request would result in if a client without a session made it: whether it

@@ -21,17 +21,10 @@ const LOOK_EVERY: Duration = Duration::from_secs(5);
 #[derive(Clone, Debug)]
 pub struct Options {
     pub(crate) endpoints: Vec<String>,
-    cluster: Option<ClusterId>,
-    session: Option<SessionOptions>,
-    patience: Duration,
+    pub(crate) settings: Settings,
     pub(crate) refusals: Option<Duration>,
-    pub(crate) key: Option<PrivateKey>,
-    api_key: ApiKey,
     pub(crate) api_key_file: Option<PathBuf>,
     pub(crate) look_every: Duration,
-    on_behalf_of: String,
-    zone: String,
-    trace: TraceId,
     pub(crate) dialer: Dialer,
 }
 
@@ -57,19 +50,23 @@ impl Options {
     /// Begins with the addresses of the servers, each as `host:port`. At least one is required, and
     /// any server answers all requests.
     pub fn new<E: Into<String>>(endpoints: impl IntoIterator<Item = E>) -> Self {
+        let endpoints: Vec<String> = endpoints.into_iter().map(Into::into).collect();
         Self {
-            endpoints: endpoints.into_iter().map(Into::into).collect(),
-            cluster: None,
-            session: None,
-            patience: PATIENCE,
+            settings: Settings {
+                servers: endpoints.len(),
+                cluster: None,
+                session: None,
+                patience: PATIENCE,
+                key: None,
+                api_key: ApiKey::default(),
+                on_behalf_of: String::new(),
+                zone: String::new(),
+                trace: TraceId::default(),
+            },
+            endpoints,
             refusals: None,
-            key: None,
-            api_key: ApiKey::default(),
             api_key_file: None,
             look_every: LOOK_EVERY,
-            on_behalf_of: String::new(),
-            zone: String::new(),
-            trace: TraceId::default(),
             dialer: Dialer::PLAIN,
         }
     }
@@ -87,7 +84,12 @@ impl Options {
     /// ttl.
     #[must_use]
     pub fn session(mut self, session: SessionOptions) -> Self {
-        self.session = Some(session);
+        self.settings.session = Some(SessionSettings {
+            ttl_ms: millis(session.ttl),
+            identifier: Bytes::from(session.identifier),
+            threads: !session.one_thread,
+            grace_ms: session.grace.map(millis),
+        });
         self
     }
 
@@ -95,7 +97,7 @@ impl Options {
     /// claim is added.
     #[must_use]
     pub const fn patience(mut self, patience: Duration) -> Self {
-        self.patience = patience;
+        self.settings.patience = patience;
         self
     }
 
@@ -111,7 +113,7 @@ impl Options {
     /// Requires this cluster. The client does not use servers of another one.
     #[must_use]
     pub const fn cluster(mut self, cluster: ClusterId) -> Self {
-        self.cluster = Some(cluster);
+        self.settings.cluster = Some(cluster);
         self
     }
 
@@ -119,7 +121,7 @@ impl Options {
     /// Another process needs the key too to renew or release the locks.
     #[must_use]
     pub fn key(mut self, key: PrivateKey) -> Self {
-        self.key = Some(key);
+        self.settings.key = Some(key);
         self
     }
 
@@ -127,7 +129,7 @@ impl Options {
     /// client: all at a loopback port, and none elsewhere.
     #[must_use]
     pub fn api_key(mut self, api_key: impl Into<String>) -> Self {
-        self.api_key = ApiKey(api_key.into());
+        self.settings.api_key = ApiKey(api_key.into());
         self
     }
 
@@ -144,46 +146,26 @@ impl Options {
     /// those of the API key. Limits apply to that user alone.
     #[must_use]
     pub fn on_behalf_of(mut self, user: impl Into<String>) -> Self {
-        self.on_behalf_of = user.into();
+        self.settings.on_behalf_of = user.into();
         self
     }
 
     /// The zone of the locks. The default is `default`.
     #[must_use]
     pub fn zone(mut self, zone: impl Into<String>) -> Self {
-        self.zone = zone.into();
+        self.settings.zone = zone.into();
         self
     }
 
     /// The identifier of the W3C trace to which the client's requests belong. The servers log it.
     #[must_use]
     pub const fn trace(mut self, trace: TraceId) -> Self {
-        self.trace = trace;
+        self.settings.trace = trace;
         self
     }
 
     pub(crate) const fn has_session(&self) -> bool {
-        self.session.is_some()
-    }
-
-    pub(crate) fn settings(&self) -> Settings {
-        let session = self.session.as_ref().map(|session| SessionSettings {
-            ttl_ms: millis(session.ttl),
-            identifier: Bytes::from(session.identifier.clone()),
-            threads: !session.one_thread,
-            grace_ms: session.grace.map(millis),
-        });
-        Settings {
-            servers: self.endpoints.len(),
-            cluster: self.cluster,
-            session,
-            patience: self.patience,
-            key: self.key.clone(),
-            api_key: self.api_key.clone(),
-            on_behalf_of: self.on_behalf_of.clone(),
-            zone: self.zone.clone(),
-            trace: self.trace,
-        }
+        self.settings.session.is_some()
     }
 }
 

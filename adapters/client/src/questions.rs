@@ -42,10 +42,10 @@ pub struct Servers {
     pub digest: u64,
 }
 
-/// Takes the value out of an answer, if it is the answer to this request.
+/// Sends a query, and takes the value out of the message that answers it.
 macro_rules! seen {
-    ($heard:expr, $word:ident { $value:ident }) => {
-        match $heard.word {
+    ($client:expr, $ask:expr, $word:ident { $value:ident }) => {
+        match $client.call(Want::Ask($ask)).await?.word {
             ServerMessage::$word {
                 $value: value,
                 slot,
@@ -69,7 +69,7 @@ impl Client {
     ///
     /// No server answered.
     pub async fn inspect(&self, key: Key) -> Result<Seen<LockView>, Error> {
-        self.look(Ask::Read(Query::Inspect { key })).await
+        seen!(self, Ask::Read(Query::Inspect { key }), Lock { view })
     }
 
     /// The state of a lock as one server knows it. The server answers at once, also without a
@@ -80,12 +80,7 @@ impl Client {
     ///
     /// No server answered.
     pub async fn inspect_stale(&self, key: Key) -> Result<Seen<LockView>, Error> {
-        self.look(Ask::Stale(Query::Inspect { key })).await
-    }
-
-    async fn look(&self, ask: Ask) -> Result<Seen<LockView>, Error> {
-        let heard = self.call(Want::Ask(ask)).await?;
-        seen!(heard, Lock { view })
+        seen!(self, Ask::Stale(Query::Inspect { key }), Lock { view })
     }
 
     /// Checks whether a grant still holds the lock, for a client other than its holder: by its
@@ -97,10 +92,8 @@ impl Client {
     ///
     /// The token is wrong (`codes::BAD_PROOF`), or no server answered.
     pub async fn verify(&self, grant: impl Into<Verify> + Send) -> Result<Seen<Verdict>, Error> {
-        let heard = self
-            .call(Want::Ask(Ask::Read(Query::Verify(grant.into()))))
-            .await?;
-        seen!(heard, Verdict { verdict })
+        let ask = Ask::Read(Query::Verify(grant.into()));
+        seen!(self, ask, Verdict { verdict })
     }
 
     /// A page of the locks that are held or waited for. Linearizable.
@@ -109,7 +102,7 @@ impl Client {
     ///
     /// No server answered.
     pub async fn list(&self, listing: Listing) -> Result<Seen<Page>, Error> {
-        self.look_at_some(Ask::Read(Query::List(listing))).await
+        seen!(self, Ask::Read(Query::List(listing)), Locks { page })
     }
 
     /// A page of locks as one server knows them. See [`Self::inspect_stale`].
@@ -118,12 +111,7 @@ impl Client {
     ///
     /// No server answered.
     pub async fn list_stale(&self, listing: Listing) -> Result<Seen<Page>, Error> {
-        self.look_at_some(Ask::Stale(Query::List(listing))).await
-    }
-
-    async fn look_at_some(&self, ask: Ask) -> Result<Seen<Page>, Error> {
-        let heard = self.call(Want::Ask(ask)).await?;
-        seen!(heard, Locks { page })
+        seen!(self, Ask::Stale(Query::List(listing)), Locks { page })
     }
 
     /// The position of a waiting claim, the clients before it, and about how long it will wait.
@@ -133,7 +121,8 @@ impl Client {
     ///
     /// No server answered.
     pub async fn place(&self, ticket: TicketId) -> Result<Seen<Option<PlaceView>>, Error> {
-        self.place_of(Ask::Read(Query::Position { ticket })).await
+        let ask = Ask::Read(Query::Position { ticket });
+        seen!(self, ask, Position { place })
     }
 
     /// Waits until the position of a claim differs from `position`, which may be 0, or the claim
@@ -150,12 +139,8 @@ impl Client {
     ) -> Result<Seen<Option<PlaceView>>, Error> {
         let what = Watched::Position { ticket, position };
         let wait_ms = WATCH_MS_MAX;
-        self.place_of(Ask::Watch(Watch { what, wait_ms })).await
-    }
-
-    async fn place_of(&self, ask: Ask) -> Result<Seen<Option<PlaceView>>, Error> {
-        let heard = self.call(Want::Ask(ask)).await?;
-        seen!(heard, Position { place })
+        let ask = Ask::Watch(Watch { what, wait_ms });
+        seen!(self, ask, Position { place })
     }
 
     /// Tells what a request would result in now: success, a wait or a refusal, and which clients
@@ -170,8 +155,7 @@ impl Client {
             ask: Box::new(ask),
             is_stale: false,
         };
-        let heard = self.call(Want::Ask(ask)).await?;
-        seen!(heard, Explained { explained })
+        seen!(self, ask, Explained { explained })
     }
 
     /// The past events of locks, as far as the servers remember: which clients held, waited, or

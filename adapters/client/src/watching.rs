@@ -60,7 +60,7 @@ impl Watching {
     /// No server answered. It may be called again and continues where it was.
     pub async fn next(&mut self) -> Result<Seen<EventPage>, Error> {
         loop {
-            if self.asked.is_none() {
+            let asked = self.asked.get_or_insert_with(|| {
                 let recall = EventQuery {
                     of: self.of.clone(),
                     after: Some(self.after),
@@ -71,11 +71,8 @@ impl Watching {
                     wait_ms: WAIT_MS,
                 });
                 let client = self.client.clone();
-                self.asked = Some(Box::pin(async move { client.past(ask).await }));
-            }
-            let Some(asked) = &mut self.asked else {
-                continue;
-            };
+                Box::pin(async move { client.past(ask).await })
+            });
             let answered = asked.await;
             self.asked = None;
             let seen = answered?;
