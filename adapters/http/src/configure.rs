@@ -1,10 +1,9 @@
 //! Reads and changes the shared configuration.
 
 use crate::context::{Context, refused, unexpected};
-use crate::document::{ok, tagged};
-use crate::problem::{Answered, Problem};
+use crate::document::{documents, ok, tagged};
+use crate::problem::{Answered, Problem, refuse_if};
 use axum::response::Response;
-use schemars::JsonSchema;
 use serde::Serialize;
 use tenure_core::config::{Change, ConfigVersion, Shared};
 use tenure_core::ids::Slot;
@@ -14,19 +13,11 @@ use tenure_core::node::input::{Admin, Ask, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::time::ClusterTime;
 
-/// The version that a change has made.
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct MarkBody {
-    change: u64,
-    hash: String,
-}
-
-impl MarkBody {
-    pub(crate) fn of(mark: ConfigVersion) -> Self {
-        Self {
-            change: mark.change.get(),
-            hash: hash(mark),
-        }
+documents! {
+    /// The version that a change has made.
+    struct MarkBody of(mark: ConfigVersion) {
+        change: u64 = mark.change.get(),
+        hash: String = hash(mark),
     }
 }
 
@@ -41,13 +32,8 @@ pub(crate) fn marked(mark: ConfigVersion, slot: Slot, body: &impl Serialize) -> 
 
 /// Refuses a request that also says other things than `field`, since it makes one change.
 pub(crate) fn is_alone(field: &'static str, others: &[bool]) -> Result<(), Problem> {
-    match others.contains(&true) {
-        true => Err(Problem::bad_value(
-            field,
-            "change it in a request of its own",
-        )),
-        false => Ok(()),
-    }
+    let detail = "change it in a request of its own";
+    refuse_if(others.contains(&true), field, detail)
 }
 
 impl Context {

@@ -1,15 +1,14 @@
 //! The health of this server, for supervisors and load balancers, and its public data.
 
 use crate::context::{Context, unexpected};
-use crate::document::{NO_STORE, ok, plain};
+use crate::document::{NO_STORE, documents, ok, plain};
 use crate::params::Ignored;
 use crate::problem::{Answered, Problem};
 use crate::receipt::KeySet;
-use axum::http::{HeaderValue, header};
+use axum::http::HeaderValue;
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use axum::response::{IntoResponse as _, Response};
 use prometheus::{TEXT_FORMAT, TextEncoder};
-use schemars::JsonSchema;
-use serde::Serialize;
 use std::time::Duration;
 use tenure_core::ids::Slot;
 use tenure_core::machine::command::{Acquire, Life, Mode};
@@ -23,21 +22,20 @@ use tenure_rt::clock;
 /// How long a readiness check may take.
 const READY_PATIENCE: Duration = Duration::from_secs(1);
 
-#[derive(JsonSchema, Serialize)]
-pub(crate) struct HealthBody {
-    status: &'static str,
+documents! {
+    struct HealthBody {
+        status: &'static str,
+    }
 }
 
 /// The process is alive.
 pub(crate) fn healthy() -> Response {
-    let body = HealthBody { status: "ok" };
-    plain(&body)
+    plain(&HealthBody { status: "ok" })
 }
 
 /// This server is ready for requests.
 pub(crate) fn ready(slot: Slot) -> Response {
-    let body = HealthBody { status: "ready" };
-    ok(slot, &body)
+    ok(slot, &HealthBody { status: "ready" })
 }
 
 /// `GET /healthz`: whether the process and its node run. If they do, a restart would not help.
@@ -47,7 +45,8 @@ pub(crate) async fn healthz(context: Context, _: Box<Ignored>) -> Answered {
         return Err(Problem::failed(&Failure::NoQuorum));
     }
     if state.pulse.is_lost(&state.gateway) {
-        return Err(Problem::hangs());
+        let detail = "this server hangs: its main thread has not answered for 10 s";
+        return Err(Problem::new(codes::NOT_READY, detail));
     }
     Ok(healthy())
 }
@@ -109,12 +108,8 @@ pub(crate) async fn metrics(context: Context, _: Box<Ignored>) -> Answered {
         tracing::error!(%error, "the metrics can't be encoded");
         Problem::failed(&Failure::Unknown)
     })?;
-    let kind = HeaderValue::from_static(TEXT_FORMAT);
-    let headers = [
-        (header::CONTENT_TYPE, kind),
-        (header::CACHE_CONTROL, NO_STORE),
-    ];
-    Ok((headers, text).into_response())
+    let kind = (CONTENT_TYPE, HeaderValue::from_static(TEXT_FORMAT));
+    Ok(([kind, (CACHE_CONTROL, NO_STORE)], text).into_response())
 }
 
 /// The keys with which receipts are signed.
