@@ -13,7 +13,7 @@ pub(crate) use claim::{ADVANCED, Claim, Proved, Share};
 pub(crate) use hint::hinted;
 pub(crate) use serve::Serve;
 pub(crate) use words::{
-    duration, endpoint, http, name, number, part, path, prefix, session, tags, token, ttl, warn,
+    duration, endpoint, http, name, number, part, path, prefix, session, tags, token, ttl,
 };
 
 mod claim;
@@ -114,9 +114,7 @@ pub(crate) struct Acquire {
     #[arg(long, short, value_name = "TIME", default_value = "0s", value_parser = wait)]
     pub(crate) wait: Duration,
     #[command(flatten)]
-    pub(crate) service: Service,
-    #[command(flatten)]
-    pub(crate) print: Print,
+    pub(crate) view: View,
 }
 
 /// The arguments of `explain`.
@@ -160,9 +158,7 @@ pub(crate) struct Show {
     #[command(flatten)]
     pub(crate) freshness: Freshness,
     #[command(flatten)]
-    pub(crate) service: Service,
-    #[command(flatten)]
-    pub(crate) print: Print,
+    pub(crate) view: View,
 }
 
 /// Whether an outdated answer is accepted.
@@ -194,54 +190,25 @@ pub(crate) struct Ls {
     #[command(flatten)]
     pub(crate) freshness: Freshness,
     #[command(flatten)]
-    pub(crate) service: Service,
-    #[command(flatten)]
-    pub(crate) print: Print,
+    pub(crate) view: View,
 }
 
 /// The subcommands of `config`.
-#[derive(Debug, Args)]
-pub(crate) struct Config {
-    #[command(subcommand)]
-    pub(crate) verb: ConfigVerb,
-}
-
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigVerb {
     /// Print the configuration.
-    Show {
-        #[command(flatten)]
-        service: Service,
-        #[command(flatten)]
-        print: Print,
-    },
+    Show(View),
     /// Change settings of the cluster: members_min, leader_location, rights.
     Set(Edit),
     /// List the last changes and their authors, the newest first.
-    History {
-        #[command(flatten)]
-        service: Service,
-        #[command(flatten)]
-        print: Print,
-    },
+    History(View),
 }
 
 /// The subcommands of `member`.
-#[derive(Debug, Args)]
-pub(crate) struct Member {
-    #[command(subcommand)]
-    pub(crate) verb: MemberVerb,
-}
-
 #[derive(Debug, Subcommand)]
 pub(crate) enum MemberVerb {
     /// List the servers.
-    Ls {
-        #[command(flatten)]
-        service: Service,
-        #[command(flatten)]
-        print: Print,
-    },
+    Ls(View),
     /// Transfer the lead to another server.
     Transfer {
         /// Number of the new leader. Default: the fittest server.
@@ -349,9 +316,11 @@ pub(crate) struct Edit {
     pub(crate) service: Service,
 }
 
-/// The format of the output.
+/// The options for reaching the service, and the format of the output.
 #[derive(Debug, Args)]
-pub(crate) struct Print {
+pub(crate) struct View {
+    #[command(flatten)]
+    pub(crate) service: Service,
     /// Print a table, or one JSON value a line.
     #[arg(short, long, value_enum, default_value_t = Output::Table)]
     pub(crate) output: Output,

@@ -34,10 +34,10 @@ use tenure_rt::sync::mpsc;
 use tenure_rt::{block_on, clock, spawn};
 use usage::Usage;
 
-/// The state that all clients of a run share.
-struct Run {
-    phase: AtomicU8,
-    is_contended: bool,
+/// How the clients of a run reach the servers.
+struct Target {
+    speaks: Speaks,
+    endpoints: Vec<SocketAddr>,
     dialer: Dialer,
     api_key: ApiKey,
 }
@@ -46,21 +46,6 @@ struct Run {
 const WARM: u8 = 0;
 const COUNT: u8 = 1;
 const STOP: u8 = 2;
-
-impl Run {
-    fn phase(&self) -> u8 {
-        self.phase.load(Ordering::Relaxed)
-    }
-
-    /// The lock that this client takes.
-    fn key(&self, client: u32) -> String {
-        if self.is_contended {
-            "bench/one".to_owned()
-        } else {
-            format!("bench/{client}")
-        }
-    }
-}
 
 /// The arguments of `bench`.
 #[derive(Debug, Args)]
@@ -122,54 +107,56 @@ pub(crate) struct Bench {
     pub(crate) data: PathBuf,
 }
 
+/// The result of a bench.
+trait Outcome {
+    /// The result as one line of JSON.
+    fn json(&self) -> String;
+    /// The result as a table.
+    fn table(&self) -> String;
+}
+
 pub(crate) fn run(bench: &Bench) -> Result<(), Exit> {
-    let (json, table) = block_on(measured(bench)).map_err(system)??;
-    crate::serve::print(if bench.json { &json } else { &table });
+    let outcome = block_on(measured(bench))??;
+    let text = match bench.json {
+        true => outcome.json(),
+        false => outcome.table(),
+    };
+    crate::serve::print(&text);
     Ok(())
 }
 
-/// Runs the chosen measurement. Returns its result as one line of JSON and as a table.
-async fn measured(bench: &Bench) -> Result<(String, String), Exit> {
-    if let Some(times) = bench.failover {
-        let report = failover::measure(bench, times).await?;
-        return Ok((report.json(), report.table()));
-    }
-    if bench.catch_up {
-        let report = catchup::measure(bench).await?;
-        return Ok((report.json(), report.table()));
-    }
-    if bench.waiters + bench.listeners > 0 {
-        let turns = crowd::measure(bench).await?;
-        return Ok((turns.json(), turns.table()));
-    }
-    if let Some(program) = &bench.etcd {
-        let turns = etcd::measure(bench, program).await?;
-        return Ok((turns.json(), turns.table()));
-    }
-    if bench.tls {
-        let turns = tls::measure(bench).await?;
-        return Ok((turns.json(), turns.table()));
-    }
-    let report = measure(bench).await?;
-    Ok((report.json(), report.table()))
+/// Runs the chosen measurement.
+async fn measured(bench: &Bench) -> Result<Box<dyn Outcome>, Exit> {
+    Ok(if let Some(times) = bench.failover {
+        Box::new(failover::measure(bench, times).await?)
+    } else if bench.catch_up {
+        Box::new(catchup::measure(bench).await?)
+    } else if bench.waiters + bench.listeners > 0 {
+        Box::new(crowd::measure(bench).await?)
+    } else if let Some(program) = &bench.etcd {
+        Box::new(etcd::measure(bench, program).await?)
+    } else if bench.tls {
+        Box::new(tls::measure(bench).await?)
+    } else {
+        Box::new(measure(bench).await?)
+    })
 }
 
 async fn measure(bench: &Bench) -> Result<Report, Exit> {
-    let own = if bench.endpoints.is_empty() {
-        Some(Own::start(bench).await?)
-    } else {
-        None
-    };
     let speaks = Speaks::of(bench);
-    let (servers, counted) = match &own {
-        Some(own) => (own.count(), count(bench, speaks, own).await?),
-        None => {
-            let endpoints = resolve(&bench.endpoints).await?;
-            let nothing = || Ok(Usage::default());
-            let by = (way::dialer(), way::api_key().unwrap_or_default());
-            let counted = count_at(bench, speaks, (by, &endpoints), nothing).await?;
-            (endpoints.len(), counted)
-        }
+    let (servers, counted, cold_start) = if bench.endpoints.is_empty() {
+        let own = Own::start(bench).await?;
+        let counted = count(bench, speaks, &own).await?;
+        (own.count(), counted, Some(own.cold_start))
+    } else {
+        let target = Target {
+            speaks,
+            endpoints: resolve(&bench.endpoints).await?,
+            dialer: way::dialer().clone(),
+            api_key: ApiKey(way::api_key().unwrap_or_default()),
+        };
+        let counted = count_at(bench, target, None).await?;
+        (bench.endpoints.len(), counted, None)
     };
     Ok(Report {
         servers,
@@ -177,7 +164,7 @@ async fn measure(bench: &Bench) -> Result<Report, Exit> {
         protocol: if bench.http { "http" } else { "native" },
         mode: if bench.contend { "contend" } else { "cycle" },
         counted,
-        cold_start: own.as_ref().map(|own| own.cold_start),
+        cold_start,
     })
 }
 
@@ -190,39 +177,32 @@ struct Counted {
 
 /// Runs the clients against servers of this bench.
 async fn count(bench: &Bench, speaks: Speaks, own: &Own) -> Result<Counted, Exit> {
-    let endpoints = own.endpoints(speaks != Speaks::Native);
-    let by = (own.dialer(), String::new());
-    count_at(bench, speaks, (by, &endpoints), || own.usage()).await
+    let target = Target {
+        speaks,
+        endpoints: own.endpoints(speaks),
+        dialer: own.dialer.clone(),
+        api_key: ApiKey::default(),
+    };
+    count_at(bench, target, Some(own)).await
 }
 
-/// Runs the clients against the given servers. `usage` returns what the servers have used so far.
-async fn count_at(
-    bench: &Bench,
-    speaks: Speaks,
-    ((dialer, api_key), endpoints): ((&Dialer, String), &[SocketAddr]),
-    usage: impl Fn() -> Result<Usage, Exit>,
-) -> Result<Counted, Exit> {
-    let run = Arc::new(Run {
-        phase: AtomicU8::new(WARM),
-        is_contended: bench.contend,
-        dialer: dialer.clone(),
-        api_key: ApiKey(api_key),
-    });
+/// Runs the clients. What the servers use is measured only if they are those of this bench.
+async fn count_at(bench: &Bench, target: Target, own: Option<&Own>) -> Result<Counted, Exit> {
+    let usage = || own.map_or(Ok(Usage::default()), Own::usage);
+    let (target, phase) = (Arc::new(target), Arc::new(AtomicU8::new(WARM)));
     let (tell, mut errors) = mpsc::channel(1);
-    let clients: Vec<_> = (0..bench.clients)
-        .map(|number| {
-            let endpoint = endpoints[number as usize % endpoints.len()];
-            let (ran, tell) = (
-                client(Arc::clone(&run), number, endpoint, speaks),
-                tell.clone(),
-            );
-            spawn(async move {
-                // One error is enough.
-                ran.await
-                    .inspect_err(|error| drop(tell.try_send(no_service(error))))
-            })
-        })
-        .collect();
+    let mut clients = Vec::new();
+    for number in 0..bench.clients {
+        let key = match bench.contend {
+            true => "bench/one".to_owned(),
+            false => format!("bench/{number}"),
+        };
+        let ran = client(Arc::clone(&target), Arc::clone(&phase), number, key);
+        let tell = tell.clone();
+        // One error is enough.
+        let report = move |error: &io::Error| drop(tell.try_send(no_service(error)));
+        clients.push(spawn(async { ran.await.inspect_err(report) }));
+    }
     // The first error of a client ends the run, since there will be no result.
     let mut run_for = async |seconds| {
         let error = clock::timeout(Duration::from_secs_f64(seconds), errors.recv()).await;
@@ -231,16 +211,15 @@ async fn count_at(
     run_for(bench.warm_up).await?;
     let before = usage()?;
     let begin = clock::now();
-    run.phase.store(COUNT, Ordering::Relaxed);
+    phase.store(COUNT, Ordering::Relaxed);
     run_for(bench.seconds).await?;
-    run.phase.store(STOP, Ordering::Relaxed);
+    phase.store(STOP, Ordering::Relaxed);
     let took = clock::now().since(begin);
     let usage = usage()?.since(&before);
 
     let mut samples = Samples::default();
     for client in clients {
-        let joined = client.await.map_err(system)?;
-        samples.add(joined.map_err(no_service)?);
+        samples.add(client.await.map_err(Exit::system)?.map_err(no_service)?);
     }
     samples.sort();
     Ok(Counted {
@@ -273,66 +252,41 @@ enum Client {
 }
 
 impl Client {
-    async fn connect(
-        speaks: Speaks,
-        (run, at): (&Run, SocketAddr),
-        key: &str,
-        number: u32,
-    ) -> io::Result<Self> {
-        Ok(match speaks {
-            Speaks::Native => {
-                let by = (&run.dialer, &run.api_key);
-                let client = native::Client::connect_by(by, at, key).await?;
-                Self::Native(Box::new(client))
-            }
-            Speaks::Http => {
-                let by = (&run.dialer, &run.api_key);
-                Self::Http(http::Client::connect(by, at, key, number).await?)
-            }
+    async fn connect(target: &Target, key: &str, number: u32) -> io::Result<Self> {
+        let at = target.endpoints[number as usize % target.endpoints.len()];
+        let by = (&target.dialer, &target.api_key);
+        Ok(match target.speaks {
+            Speaks::Native => Self::Native(native::Client::connect_by(by, at, key).await?.into()),
+            Speaks::Http => Self::Http(http::Client::connect(by, at, key, number).await?),
             Speaks::Etcd => Self::Etcd(etcd::Client::connect(at, number).await?),
         })
     }
 
     /// Takes and releases the client's lock. Returns the time at which it held the lock.
     async fn cycle(&mut self) -> io::Result<HostTime> {
-        let held;
         match self {
-            Self::Native(client) => {
-                let grant = client.acquire().await?;
-                held = clock::now();
-                client.release(grant).await?;
-            }
-            Self::Http(client) => {
-                let token = client.acquire().await?;
-                held = clock::now();
-                client.release(&token).await?;
-            }
-            Self::Etcd(client) => {
-                let key = client.acquire().await?;
-                held = clock::now();
-                client.release(&key).await?;
-            }
+            Self::Native(client) => client.cycle().await,
+            Self::Http(client) => client.cycle().await,
+            Self::Etcd(client) => client.cycle().await,
         }
-        Ok(held)
     }
 }
 
 /// Runs a client until the end of the run. Counts only cycles that lie completely in the counting
 /// phase.
 async fn client(
-    run: Arc<Run>,
+    target: Arc<Target>,
+    phase: Arc<AtomicU8>,
     number: u32,
-    endpoint: SocketAddr,
-    speaks: Speaks,
+    key: String,
 ) -> io::Result<Samples> {
+    let phase = || phase.load(Ordering::Relaxed);
     let mut samples = Samples::default();
-    let at = (&*run, endpoint);
-    let mut client = Client::connect(speaks, at, &run.key(number), number).await?;
-    while run.phase() != STOP {
-        let phase = run.phase();
-        let begin = clock::now();
+    let mut client = Client::connect(&target, &key, number).await?;
+    while phase() != STOP {
+        let (before, begin) = (phase(), clock::now());
         let held = client.cycle().await?;
-        if phase == COUNT && run.phase() == COUNT {
+        if before == COUNT && phase() == COUNT {
             samples.note(held.since(begin), clock::now().since(begin));
         }
     }
@@ -342,16 +296,10 @@ async fn client(
 async fn resolve(endpoints: &[String]) -> Result<Vec<SocketAddr>, Exit> {
     let mut found = Vec::new();
     for endpoint in endpoints {
-        let address = tenure_rt::net::resolve(endpoint).await;
-        let address = address
-            .map_err(|error| Exit::new(Code::Config, format!("--endpoints {endpoint}: {error}")))?;
-        found.push(address);
+        let about = Exit::about(Code::Config, format!("--endpoints {endpoint}"));
+        found.push(tenure_rt::net::resolve(endpoint).await.map_err(about)?);
     }
     Ok(found)
-}
-
-fn system(error: impl std::fmt::Display) -> Exit {
-    Exit::new(Code::System, error)
 }
 
 fn no_service(error: impl std::fmt::Display) -> Exit {

@@ -2,11 +2,11 @@
 //! ends the wait of a claim.
 
 use crate::args::{
-    ADVANCED, Output, Print, Proved, Service, Share, Trial, Ttl, duration, name, part, ttl,
+    ADVANCED, Output, Proved, Service, Share, Trial, Ttl, View, duration, name, part, ttl,
 };
 use crate::exit::{Code, Exit};
 use crate::print::{self, line};
-use crate::verbs::{explained, not_acquired, proved, refused, service};
+use crate::verbs::{explained, not_acquired, proved, service};
 use clap::Args;
 use std::time::Duration;
 use tenure_client::{Ask, Client, Key, Part, Parts, Proof, TicketId};
@@ -37,9 +37,7 @@ pub(crate) struct Renew {
     #[command(flatten)]
     trial: Trial,
     #[command(flatten)]
-    service: Service,
-    #[command(flatten)]
-    print: Print,
+    view: View,
 }
 
 /// The arguments of `resize`.
@@ -70,7 +68,7 @@ pub(crate) struct Cancel {
 }
 
 pub(crate) async fn renew(renew: &Renew) -> Result<(), Exit> {
-    let (client, proof) = proved(&renew.grant, &renew.service)?;
+    let (client, proof) = proved(&renew.grant, &renew.view.service)?;
     if let Some(mode) = renew.share.mode() {
         let key = renew.grant.name.clone();
         let parts = [&[Part { key, mode }], &*renew.and].concat();
@@ -87,18 +85,17 @@ pub(crate) async fn renew(renew: &Renew) -> Result<(), Exit> {
     };
     if renew.trial.explain {
         let ttl_ms = ttl.map(print::millis);
-        return explained(&client, Ask::Renew { proof, ttl_ms }, renew.print.output).await;
+        return explained(&client, Ask::Renew { proof, ttl_ms }, renew.view.output).await;
     }
-    let renewed = client.renew(proof, ttl).await;
-    let renewed = renewed.map_err(|error| refused(&error))?;
-    print::renewed(&renew.grant.name, &renewed, renew.print.output)
+    let renewed = client.renew(proof, ttl).await?;
+    print::renewed(&renew.grant.name, &renewed, renew.view.output)
 }
 
 /// Converts the lock. If the claim wants more than it has, it gets a new grant, whose token is
 /// printed.
 async fn convert(renew: &Renew, client: &Client, proof: Proof, parts: Parts) -> Result<(), Exit> {
     let wait = renew.wait.unwrap_or_default();
-    let (fence, output) = (proof.fence, renew.print.output);
+    let (fence, output) = (proof.fence, renew.view.output);
     if renew.trial.explain {
         let ask = Ask::Convert(proof.convert(parts, print::millis(wait)));
         return explained(client, ask, output).await;
@@ -116,9 +113,8 @@ pub(crate) async fn resize(resize: &Resize) -> Result<(), Exit> {
     if resize.trial.explain {
         return explained(&client, Ask::Resize { key, capacity }, Output::Table).await;
     }
-    let resized = client.resize(key, capacity).await;
-    resized.map_err(|error| refused(&error))?;
-    line(&format!("Capacity: {capacity} permits."))
+    client.resize(key, capacity).await?;
+    line(format!("Capacity: {capacity} permits."))
 }
 
 pub(crate) async fn cancel(cancel: &Cancel) -> Result<(), Exit> {
@@ -127,7 +123,6 @@ pub(crate) async fn cancel(cancel: &Cancel) -> Result<(), Exit> {
     if cancel.trial.explain {
         return explained(&client, Ask::Cancel { ticket }, Output::Table).await;
     }
-    let cancelled = client.cancel(ticket).await;
-    cancelled.map_err(|error| refused(&error))?;
+    client.cancel(ticket).await?;
     line("Cancelled.")
 }

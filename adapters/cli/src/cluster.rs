@@ -1,12 +1,11 @@
 //! The state of all servers, as they report it (`GET /v1/servers`).
 
 use crate::exit::{Code, Exit};
-use crate::web::{self, Ask};
+use crate::web;
 use serde::Deserialize;
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::time::Duration;
-use tenure_rt::{clock, spawn};
+use tenure_rt::spawn;
 
 /// The time limit for one server. It asks the others, and waits a second for each.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -117,10 +116,9 @@ impl Servers {
     pub(crate) fn merged(views: Vec<Self>) -> Self {
         let mut all = BTreeMap::<u64, Server>::new();
         for server in views.into_iter().flat_map(|view| view.servers) {
-            match all.entry(server.id) {
-                Entry::Occupied(known) if known.get().status.is_some() => {}
-                Entry::Occupied(mut known) => drop(known.insert(server)),
-                Entry::Vacant(unknown) => drop(unknown.insert(server)),
+            let known = all.get(&server.id);
+            if known.is_none_or(|known| known.status.is_none()) {
+                all.insert(server.id, server);
             }
         }
         let servers = all.into_values().collect();
@@ -136,12 +134,19 @@ impl Servers {
     /// The servers that do not answer, each with the reason.
     pub(crate) fn down(&self) -> impl Iterator<Item = (&Server, &str)> {
         let silent = self.servers.iter().filter(|server| server.status.is_none());
-        silent.map(|server| {
-            (
-                server,
-                server.error.as_deref().unwrap_or("it does not answer"),
-            )
-        })
+        let unknown = "it does not answer";
+        silent.map(move |server| (server, server.error.as_deref().unwrap_or(unknown)))
+    }
+
+    /// The time that a sync takes on the slowest disk, in milliseconds.
+    pub(crate) fn slowest_sync_ms(&self) -> f64 {
+        let syncs = self.up().map(|(_, status)| status.sync_ms_now());
+        syncs.fold(0.0, f64::max)
+    }
+
+    /// The highest of a number that the servers report. Zero if none answers.
+    pub(crate) fn most(&self, of: impl Fn(&Status) -> u64) -> u64 {
+        self.up().map(|(_, status)| of(status)).max().unwrap_or(0)
     }
 
     /// The leader, if all servers that know one agree.
@@ -154,12 +159,6 @@ impl Servers {
 
 /// The state of all servers, as one of them reports it.
 async fn view_of(http: String) -> Result<Servers, Exit> {
-    let view = web::ask_first(
-        &[http],
-        clock::now().plus(PATIENCE),
-        &Ask::get("/v1/servers"),
-    )
-    .await?;
-    let view = serde_json::from_value(view);
-    view.map_err(|error| Exit::new(Code::Refused, format!("/v1/servers: {error}")))
+    let view = web::get_at(&[http], PATIENCE, "/v1/servers").await?;
+    serde_json::from_value(view).map_err(Exit::about(Code::Refused, "/v1/servers"))
 }

@@ -1,8 +1,10 @@
 //! The commands of `tenure`, and the function that runs each. Commands that differ in risk differ in
 //! name, not by a flag.
 
-use crate::args::{Acquire, Config, Explain, Lock, Ls, Member, Release, Serve, Show, ZoneSet};
-use crate::exit::{Code, Exit};
+use crate::args::{
+    Acquire, ConfigVerb, Explain, Lock, Ls, MemberVerb, Release, Serve, Show, ZoneSet,
+};
+use crate::exit::Exit;
 use crate::{
     bench, change, config, doctor, force, history, lists, lock, login, manual, member, serve,
     token_key, top, user, verbs, verify, write,
@@ -10,12 +12,21 @@ use crate::{
 use clap::{Parser, Subcommand};
 use std::process::ExitCode;
 
+/// The commands that `--help` describes. It only names the others, so that it fits a screen.
+const DESCRIBED: [&str; 8] = [
+    "serve", "lock", "acquire", "release", "show", "ls", "top", "doctor",
+];
+
 /// A distributed lock service.
 #[derive(Debug, Parser)]
 #[command(
     name = "tenure",
     version,
     disable_help_subcommand = true,
+    mut_subcommands = |verb| {
+        let is_described = DESCRIBED.contains(&verb.get_name());
+        verb.hide(!is_described)
+    },
     after_help = "\
 More commands, each with its own --help:
   Locks      renew resize cancel explain write observe queue history watch
@@ -41,39 +52,28 @@ Example:  T=$(tenure acquire deploy); …; tenure release deploy --token \"$T\""
     /// Release a lock.
     Release(Release),
     /// Renew a lock, or change its mode while it is held.
-    #[command(hide = true)]
     Renew(change::Renew),
     /// Change the number of permits of a lock while it is in use.
-    #[command(hide = true)]
     Resize(change::Resize),
     /// Remove a waiting claim from the queue.
-    #[command(hide = true)]
     Cancel(change::Cancel),
     /// Revoke a lock, and give its holder time to finish.
-    #[command(hide = true)]
     Revoke(force::Revoke),
     /// Take a lock from its holder at once. The holder may still rely on it: only a storage that checks fences refuses its writes.
-    #[command(hide = true)]
-    ForceUnlock(force::ForceUnlock),
+    ForceUnlock(force::Taking),
     /// End a session, with all its locks and waiting claims.
-    #[command(hide = true)]
     Kill(force::Kill),
     /// Show the holders and the queue of a lock.
     Show(Show),
     /// Show whether a claim would get the lock, wait or be refused, without making it.
-    #[command(hide = true)]
     Explain(Explain),
     /// Write a value, labels or taints on a lock.
-    #[command(hide = true)]
     Write(write::Write),
     /// Check a fence before a write: it passes if no higher one has passed before.
-    #[command(hide = true)]
     Gate(verify::Gate),
     /// Check whether a grant still holds, and exit with 1 if not.
-    #[command(hide = true)]
     Verify(verify::Verify),
     /// Print the leader of an election, and each new one.
-    #[command(hide = true)]
     Observe(write::Observe),
     /// List the locks with holders or waiting clients.
     Ls(Ls),
@@ -82,34 +82,27 @@ Example:  T=$(tenure acquire deploy); …; tenure release deploy --token \"$T\""
     /// Check the servers or a configuration file, and suggest fixes
     Doctor(doctor::Doctor),
     /// List client sessions and their locks.
-    #[command(hide = true)]
     Sessions(lists::Sessions),
     /// List waiting clients, the longest wait first.
-    #[command(hide = true)]
     Queue(lists::Queue),
     /// Show past events of locks: grants, waits, releases, and operators' reasons.
-    #[command(hide = true)]
     History(history::History),
     /// Print events of locks as they happen.
-    #[command(hide = true)]
     Watch(history::Watch),
     /// Show and change the configuration that all servers share.
-    #[command(hide = true)]
-    Config(Config),
+    #[command(subcommand)]
+    Config(ConfigVerb),
     /// List, add, change and remove the servers of the cluster.
-    #[command(hide = true)]
-    Member(Member),
+    #[command(subcommand)]
+    Member(MemberVerb),
     /// Save an API key and the cluster's addresses, for later commands and for curl.
-    #[command(hide = true)]
     Login(login::LogIn),
     /// Delete the saved API key.
-    #[command(hide = true)]
     Logout,
     /// Manage users, their API keys and their rights.
-    #[command(hide = true)]
-    User(user::User),
+    #[command(subcommand)]
+    User(user::UserVerb),
     /// Create a zone, or change its quotas (locks, tickets, sessions), its state or its rate limit.
-    #[command(hide = true)]
     #[command(after_help = "\
 Examples:
   tenure zone prod locks=100000 sessions=none   # create the zone, or change its quotas
@@ -117,16 +110,12 @@ Examples:
   tenure zone prod rate=500                     # new locks and sessions a second, at each server")]
     Zone(ZoneSet),
     /// Measure lock cycles per second, on temporary servers or on yours.
-    #[command(hide = true)]
     Bench(bench::Bench),
     /// Make the token key that the servers of a cluster share, or replace it while they run.
-    #[command(hide = true)]
     TokenKey(token_key::TokenKey),
     /// Print a completion script for a shell.
-    #[command(hide = true)]
     Completion(manual::Completion),
     /// Write the manual pages.
-    #[command(hide = true)]
     Man(manual::Man),
 }
 
@@ -143,7 +132,7 @@ pub(crate) fn run(verb: Verb) -> Result<ExitCode, Exit> {
         Verb::Resize(words) => wait(change::resize(&words))?,
         Verb::Cancel(words) => wait(change::cancel(&words))?,
         Verb::Revoke(words) => wait(force::revoke(&words))?,
-        Verb::ForceUnlock(words) => wait(force::force_unlock(&words))?,
+        Verb::ForceUnlock(words) => wait(force::take(&words, None))?,
         Verb::Kill(words) => wait(force::kill(&words))?,
         Verb::Sessions(words) => wait(lists::sessions(&words))?,
         Verb::Queue(words) => wait(lists::queue(&words))?,
@@ -171,8 +160,7 @@ pub(crate) fn run(verb: Verb) -> Result<ExitCode, Exit> {
 
 /// Runs a command that uses the service.
 fn wait<T>(verb: impl Future<Output = Result<T, Exit>>) -> Result<T, Exit> {
-    let ran = tenure_rt::block_on(verb);
-    ran.map_err(|error| Exit::new(Code::System, error))?
+    tenure_rt::block_on(verb)?
 }
 
 #[cfg(test)]

@@ -1,31 +1,32 @@
 //! `config` and `zone`: the configuration that all servers share.
 
-use crate::args::{Config, ConfigVerb, Edit, Output, Service, ZoneSet};
+use crate::args::{ConfigVerb, Edit, Output, Service, View, ZoneSet};
 use crate::exit::{Code, Exit};
-use crate::print::{self, age, word};
+use crate::print::{self, age, joined, list, word};
 use crate::table::Table;
 use crate::verbs::who;
 use crate::web::{self, Ask, escaped};
 use serde_json::Value;
 use tenure_core::values::may_be_secret;
 
-pub(crate) async fn config(config: &Config) -> Result<(), Exit> {
-    match &config.verb {
-        ConfigVerb::Show { service, print } => {
-            let config = web::read_config(service, "/v1/config").await?;
-            match print.output {
-                Output::Json => print::line(&config.to_string()),
-                Output::Table => show(&config),
-            }
-        }
-        ConfigVerb::History { service, print } => {
-            let history = web::read_config(service, "/v1/config/history").await?;
-            match print.output {
-                Output::Json => print::line(&history.to_string()),
-                Output::Table => show_history(&history),
-            }
-        }
+pub(crate) async fn config(verb: &ConfigVerb) -> Result<(), Exit> {
+    match verb {
+        ConfigVerb::Show(view) => read(view, "/v1/config", show).await,
+        ConfigVerb::History(view) => read(view, "/v1/config/history", show_history).await,
         ConfigVerb::Set(edit) => change("PATCH", "/v1/config", edit).await,
+    }
+}
+
+/// Prints a part of the shared configuration: as JSON, or by `table`.
+pub(crate) async fn read(
+    view: &View,
+    path: &str,
+    table: fn(&Value) -> Result<(), Exit>,
+) -> Result<(), Exit> {
+    let part = web::read_config(&view.service, path).await?;
+    match view.output {
+        Output::Json => print::line(part),
+        Output::Table => table(&part),
     }
 }
 
@@ -37,21 +38,16 @@ pub(crate) async fn zone(zone: &ZoneSet) -> Result<(), Exit> {
 /// Sends a change, and prints its number.
 pub(crate) async fn change(method: &'static str, path: &str, edit: &Edit) -> Result<(), Exit> {
     let form = pairs(&edit.settings)?;
-    let changed = ask(method, path, form, edit.expect, &edit.service).await?;
-    print_change(&changed)
+    print_change(&ask(method, path, form, edit.expect, &edit.service).await?)
 }
 
 /// Splits arguments of the form `NAME=VALUE`.
 pub(crate) fn pairs<'a>(settings: &'a [String]) -> Result<Vec<(&'a str, &'a str)>, Exit> {
     let pair = |setting: &'a String| {
-        let shown = if may_be_secret(setting) {
-            "…"
-        } else {
-            setting
-        };
-        let message = || format!("{shown}: expected NAME=VALUE");
-        let words = setting.split_once('=');
-        words.ok_or_else(|| Exit::new(Code::Usage, message()))
+        let is_secret = may_be_secret(setting);
+        let shown = if is_secret { "…" } else { setting };
+        let wrong = || Exit::new(Code::Usage, format!("{shown}: expected NAME=VALUE"));
+        setting.split_once('=').ok_or_else(wrong)
     };
     settings.iter().map(pair).collect()
 }
@@ -68,19 +64,16 @@ pub(crate) async fn ask(
     form.push(("by", &by));
     let ask = Ask {
         method,
-        path,
         form: &form,
         expect,
-        key: None,
-        traceparent: None,
-        api_key: None,
+        ..Ask::get(path)
     };
     web::ask(service, &ask).await
 }
 
 pub(crate) fn print_change(changed: &Value) -> Result<(), Exit> {
     let hash = text(&changed["hash"]);
-    print::line(&format!("Change {} {hash}", changed["change"]))
+    print::line(format!("Change {} {hash}", changed["change"]))
 }
 
 pub(crate) fn text(value: &Value) -> &str {
@@ -90,20 +83,14 @@ pub(crate) fn text(value: &Value) -> &str {
 fn show(config: &Value) -> Result<(), Exit> {
     let (change, epoch) = (&config["change"], &config["epoch"]);
     let (cluster, hash) = (text(&config["cluster"]), text(&config["hash"]));
-    print::line(&format!(
-        "cluster {cluster}   change {change} {hash}   epoch {epoch}"
-    ))?;
-    print::line(&format!("members_min {}", config["members_min"]))?;
+    let cluster = format!("cluster {cluster}   change {change} {hash}   epoch {epoch}");
+    let members_min = format!("members_min {}", config["members_min"]);
     let location = format!("leader_location {}", word(&config["leader_location"]));
-    print::line(location.trim_end())?;
+    print::lines([&cluster, &members_min, location.trim_end(), ""])?;
+    Table::new(MEMBER).page(list(&config["members"]).iter().map(member_row))?;
     print::line("")?;
-    let members = config["members"].as_array().into_iter().flatten();
-    let members: Vec<_> = members.map(member_row).collect();
-    Table::new(MEMBER).page(&members)?;
-    print::line("")?;
-    let zones = config["zones"].as_array().into_iter().flatten();
-    let zones: Vec<_> = zones.map(zone_row).collect();
-    Table::new(["ZONE", "LOCKS", "TICKETS", "SESSIONS", "STATE", "RATE"]).page(&zones)
+    let zones = list(&config["zones"]).iter().map(zone_row);
+    Table::new(["ZONE", "LOCKS", "TICKETS", "SESSIONS", "STATE", "RATE"]).page(zones)
 }
 
 fn zone_row(zone: &Value) -> [String; 6] {
@@ -125,16 +112,8 @@ pub(crate) fn member_row(member: &Value) -> [String; 7] {
     let next = drains.into_iter().chain(next(&member["next"]));
     let [role, peer, client, http, location] =
         ["role", "peer", "client", "http", "location"].map(|name| word(&member[name]));
-    let next = next.collect::<Vec<_>>().join(", ");
-    [
-        member["id"].to_string(),
-        role,
-        next,
-        peer,
-        client,
-        http,
-        location,
-    ]
+    let (id, next) = (member["id"].to_string(), joined(next, ", "));
+    [id, role, next, peer, client, http, location]
 }
 
 /// The planned change of a member's role.
@@ -149,10 +128,10 @@ fn next(next: &Value) -> Option<String> {
 }
 
 fn show_history(history: &Value) -> Result<(), Exit> {
-    let past = history["changes"].as_array().into_iter().flatten();
-    let past = past.map(|past| {
-        let (change, what) = (past["change"].to_string(), past["what"].to_string());
-        [change, age(&past["age_ms"]), word(&past["by"]), what]
+    let past = list(&history["changes"]).iter().map(|past| {
+        let [change, what] = ["change", "what"].map(|name| past[name].to_string());
+        let ago = age(past["age_ms"].as_u64());
+        [change, ago, word(&past["by"]), what]
     });
-    Table::new(["CHANGE", "AGO", "BY", "WHAT"]).page(&past.collect::<Vec<_>>())
+    Table::new(["CHANGE", "AGO", "BY", "WHAT"]).page(past)
 }

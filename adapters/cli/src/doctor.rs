@@ -5,11 +5,12 @@
 //! cluster without a leader. The exit code is 1 for warnings too, or no scheduled job would notice
 //! them.
 
-use crate::args::{Output, Print, Service};
+use crate::args::{Output, View};
 use crate::exit::{Code, Exit};
 use crate::print::{line, text};
 use crate::table::{Tone, paint};
 use clap::Args;
+use serde::Serialize;
 use serde_json::{Value, json};
 use std::path::PathBuf;
 
@@ -31,9 +32,7 @@ pub(crate) struct Doctor {
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     #[command(flatten)]
-    service: Service,
-    #[command(flatten)]
-    print: Print,
+    view: View,
 }
 
 /// The result of one check.
@@ -49,8 +48,10 @@ struct Check {
     act: String,
 }
 
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "lowercase")]
 enum State {
+    #[serde(rename = "ok")]
     Good,
     /// The cluster works, but an operator should look at it.
     Odd,
@@ -58,41 +59,62 @@ enum State {
 }
 
 impl Check {
-    fn good(group: &'static str, what: impl Into<String>) -> Self {
+    fn new(state: State, group: &'static str, what: impl Into<String>) -> Self {
         Self {
             group,
-            state: State::Good,
+            state,
             what: what.into(),
             why: String::new(),
             act: String::new(),
         }
     }
 
-    /// The result for a problem, with its cause and what to do.
-    fn found(
-        state: State,
-        group: &'static str,
-        what: impl Into<String>,
-        why: impl Into<String>,
-        act: impl Into<String>,
-    ) -> Self {
-        Self {
-            state,
-            why: why.into(),
-            act: act.into(),
-            ..Self::good(group, what)
-        }
+    fn good(group: &'static str, what: impl Into<String>) -> Self {
+        Self::new(State::Good, group, what)
     }
+
+    /// A warning. It needs a [`Self::cause`] and a [`Self::fix`].
+    fn odd(group: &'static str, what: impl Into<String>) -> Self {
+        Self::new(State::Odd, group, what)
+    }
+
+    /// An error. It needs a [`Self::cause`] and a [`Self::fix`].
+    fn wrong(group: &'static str, what: impl Into<String>) -> Self {
+        Self::new(State::Wrong, group, what)
+    }
+
+    fn cause(mut self, why: impl Into<String>) -> Self {
+        self.why = why.into();
+        self
+    }
+
+    fn fix(mut self, act: impl Into<String>) -> Self {
+        self.act = act.into();
+        self
+    }
+
+    /// The problems, or this good result if there are none.
+    fn unless(self, problems: impl IntoIterator<Item = Self>) -> Vec<Self> {
+        let all = Vec::from_iter(problems);
+        if all.is_empty() { vec![self] } else { all }
+    }
+}
+
+/// The warning for a disk whose syncs take longer than [`SYNC_MS_MAX`].
+fn slow_disk(group: &'static str, what: String) -> Check {
+    Check::odd(group, what)
+        .cause("every change waits for the disks of a majority")
+        .fix("check which other programs write to that disk (iostat -x 1); a local SSD takes less than 10 ms")
 }
 
 pub(crate) async fn doctor(doctor: &Doctor) -> Result<(), Exit> {
     let checks = match &doctor.config {
         Some(file) => member::checks(file).await,
-        None => asked::checks(&doctor.service).await,
+        None => asked::checks(&doctor.view.service).await,
     };
-    match doctor.print.output {
+    match doctor.view.output {
         Output::Table => table(&checks)?,
-        Output::Json => line(&document(&checks).to_string())?,
+        Output::Json => line(document(&checks))?,
     }
     let count = |state| checks.iter().filter(|check| check.state == state).count();
     match (count(State::Wrong), count(State::Odd)) {
@@ -108,7 +130,7 @@ fn document(checks: &[Check]) -> Value {
     let each = checks.iter().map(|check| {
         json!({
             "group": check.group,
-            "state": check.state.word(),
+            "state": check.state,
             "what": check.what,
             "why": check.why,
             "do": check.act,
@@ -123,46 +145,20 @@ fn table(checks: &[Check]) -> Result<(), Exit> {
     for check in checks {
         if check.group != group {
             group = check.group;
-            line(&paint(group, Tone::Head))?;
+            line(paint(group, Tone::Head))?;
         }
-        let sign = paint(&format!("{:<9}", check.state.sign()), check.state.tone());
-        line(&format!("  {sign}  {}", said(&check.what)))?;
+        let (sign, tone) = match check.state {
+            State::Good => ("✓ ok", Tone::Good),
+            State::Odd => ("! warning", Tone::Odd),
+            State::Wrong => ("✗ wrong", Tone::Bad),
+        };
+        let sign = paint(&format!("{sign:<9}"), tone);
+        line(format!("  {sign}  {}", text(&check.what)))?;
         for (word, said_of_it) in [("why", &check.why), ("do", &check.act)] {
             if !said_of_it.is_empty() {
-                line(&format!("             {word:<3}  {}", said(said_of_it)))?;
+                line(format!("             {word:<3}  {}", text(said_of_it)))?;
             }
         }
     }
     Ok(())
-}
-
-/// Text from a server or a file, without control characters.
-fn said(words: &str) -> String {
-    text(words.as_bytes())
-}
-
-impl State {
-    const fn word(self) -> &'static str {
-        match self {
-            Self::Good => "ok",
-            Self::Odd => "odd",
-            Self::Wrong => "wrong",
-        }
-    }
-
-    const fn sign(self) -> &'static str {
-        match self {
-            Self::Good => "✓ ok",
-            Self::Odd => "! warning",
-            Self::Wrong => "✗ wrong",
-        }
-    }
-
-    const fn tone(self) -> Tone {
-        match self {
-            Self::Good => Tone::Good,
-            Self::Odd => Tone::Odd,
-            Self::Wrong => Tone::Bad,
-        }
-    }
 }

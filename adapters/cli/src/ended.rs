@@ -1,7 +1,7 @@
 //! Finds out how a grant ended before it was released.
 
-use crate::print::text;
-use tenure_client::{Claim, Client, EventQuery, Fence, Key, Scope, Transition, What};
+use crate::print;
+use tenure_client::{Claim, Client, EventQuery, Fence, Key, Scope, What};
 use tenure_core::limits::HISTORY_PAGE_MAX;
 
 /// How the holder lost the grant. `None` if the holder released it, perhaps without getting the
@@ -16,33 +16,23 @@ pub(crate) async fn how(client: &Client, key: Key, fence: Fence) -> Option<Strin
         Ok(seen) => seen.value,
         Err(error) => return Some(format!("the reason is unknown ({error})")),
     };
-    let mut last = past.transitions.iter().rev();
-    last.find_map(|transition| match transition.claim {
-        Claim::Grant(of) if of == fence => of_end(transition),
-        Claim::Grant(_) | Claim::Ticket(_) => None,
-    })
-    .unwrap_or_else(|| Some("the servers no longer have the reason".to_owned()))
-}
-
-/// How this event ended its grant. `None` if it did not end it; `Some(None)` if the holder released
-/// it.
-fn of_end(transition: &Transition) -> Option<Option<String>> {
-    let cause = transition.cause.as_ref().map(|cause| {
-        let (by, reason) = (text(cause.by.as_bytes()), text(cause.reason.as_bytes()));
-        format!(" by {by}: {reason}")
-    });
-    let cause = cause.unwrap_or_default();
-    match transition.what {
-        What::Released | What::Replaced => Some(None),
-        What::Expired => Some(Some("it expired".to_owned())),
-        What::Forced => Some(Some(format!("it was taken{cause}"))),
-        What::Killed => Some(Some(format!("its session was ended{cause}"))),
-        What::Waits
-        | What::Left
-        | What::Granted
-        | What::Converted
-        | What::Revoked
-        | What::Freed
-        | What::Written => None,
+    let events = past.transitions.iter().rev();
+    for event in events.filter(|event| event.claim == Claim::Grant(fence)) {
+        let cause = event.cause.as_ref().map(print::cause);
+        let cause = cause.map_or_else(String::new, |cause| format!(" by {cause}"));
+        match event.what {
+            What::Released | What::Replaced => return None,
+            What::Expired => return Some("it expired".to_owned()),
+            What::Forced => return Some(format!("it was taken{cause}")),
+            What::Killed => return Some(format!("its session was ended{cause}")),
+            What::Waits
+            | What::Left
+            | What::Granted
+            | What::Converted
+            | What::Revoked
+            | What::Freed
+            | What::Written => {}
+        }
     }
+    Some("the servers no longer have the reason".to_owned())
 }

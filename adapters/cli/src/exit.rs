@@ -1,9 +1,10 @@
 //! The exit codes and messages of the program, which are part of its interface.
 
-use std::fmt;
+use std::{fmt, io};
 
 /// Why a command failed: a message for people, and a code for scripts.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
 pub(crate) struct Exit {
     pub(crate) code: Code,
     pub(crate) message: String,
@@ -50,6 +51,19 @@ impl Exit {
         }
     }
 
+    /// A failure of the system, such as a system call that failed.
+    pub(crate) fn system(message: impl fmt::Display) -> Self {
+        Self::new(Code::System, message)
+    }
+
+    /// A function for `map_err` that names the subject of an error, such as a file, before it.
+    pub(crate) fn about<E: fmt::Display>(
+        code: Code,
+        subject: impl fmt::Display,
+    ) -> impl Fn(E) -> Self {
+        move |error| Self::new(code, format!("{subject}: {error}"))
+    }
+
     /// Marks that the message contains the reason that a server gave.
     pub(crate) const fn with_reason(mut self) -> Self {
         self.has_reason = true;
@@ -57,8 +71,8 @@ impl Exit {
     }
 }
 
-impl fmt::Display for Exit {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
+impl From<io::Error> for Exit {
+    fn from(error: io::Error) -> Self {
+        Self::system(error)
     }
 }

@@ -1,10 +1,10 @@
 //! `revoke`, `force-unlock`, `kill`: an operator takes locks from their holders.
 
-use crate::args::{Output, Print, Service, Trial, duration, name, number, session};
+use crate::args::{Output, Trial, View, duration, name, number, session};
 use crate::exit::{Code, Exit};
 use crate::print;
 use crate::shown;
-use crate::verbs::{explained, refused, service, who, with_holders};
+use crate::verbs::{explained, service, who, with_holders};
 use clap::Args;
 use std::time::Duration;
 use tenure_client::{Ask, Fence, Force, Key, SessionId, codes};
@@ -19,16 +19,9 @@ pub(crate) struct Revoke {
     after: Duration,
 }
 
-/// The arguments of `force-unlock`.
-#[derive(Debug, Args)]
-pub(crate) struct ForceUnlock {
-    #[command(flatten)]
-    taking: Taking,
-}
-
 /// The arguments of commands that take a lock from its holder.
 #[derive(Debug, Args)]
-struct Taking {
+pub(crate) struct Taking {
     /// Name of the lock.
     #[arg(value_name = "NAME", value_parser = name)]
     name: Key,
@@ -40,9 +33,7 @@ struct Taking {
     #[command(flatten)]
     trial: Trial,
     #[command(flatten)]
-    service: Service,
-    #[command(flatten)]
-    print: Print,
+    view: View,
 }
 
 /// The arguments of `kill`.
@@ -59,9 +50,7 @@ pub(crate) struct Kill {
     #[command(flatten)]
     trial: Trial,
     #[command(flatten)]
-    service: Service,
-    #[command(flatten)]
-    print: Print,
+    view: View,
 }
 
 /// The reason why an operator takes something.
@@ -88,51 +77,41 @@ pub(crate) async fn revoke(revoke: &Revoke) -> Result<(), Exit> {
     take(&revoke.taking, Some(print::millis(revoke.after))).await
 }
 
-pub(crate) async fn force_unlock(force: &ForceUnlock) -> Result<(), Exit> {
-    take(&force.taking, None).await
-}
-
-async fn take(taking: &Taking, after_ms: Option<u64>) -> Result<(), Exit> {
-    let client = service(&taking.service)?;
+/// Revokes a lock after `after_ms`, or without that takes it from its holder at once.
+pub(crate) async fn take(taking: &Taking, after_ms: Option<u64>) -> Result<(), Exit> {
+    let client = service(&taking.view.service)?;
+    let output = taking.view.output;
     let force = Force {
         key: taking.name.clone(),
         fence: Fence::new(taking.fence),
         after_ms,
         cause: taking.cause.said(),
     };
-    let seen = client.inspect(taking.name.clone()).await;
-    let seen = seen.map_err(|error| refused(&error))?.value;
+    let seen = client.inspect(taking.name.clone()).await?.value;
     let mut holders = seen.holders.into_iter();
     let held = holders.find(|holder| holder.fence == force.fence);
     let others = held.map_or_else(Vec::new, |held| held.others);
     if taking.trial.explain {
-        explained(&client, Ask::Force(force), taking.print.output).await?;
-        let others = shown::others(&others).filter(|_| taking.print.output == Output::Table);
-        return others.iter().try_for_each(|others| print::line(others));
+        explained(&client, Ask::Force(force), output).await?;
+        let others = shown::others(&others).filter(|_| output == Output::Table);
+        return print::lines(others);
     }
     let forced = client.force_unlock(force).await;
     let forced = forced.map_err(|error| match error.is(codes::NOT_LEASED) {
         true => Exit::new(Code::Refused, format!("{error}: use `tenure force-unlock`")),
-        false => with_holders(refused(&error).code, &error),
+        false => with_holders(&error),
     })?;
-    print::forced(
-        (&taking.name, &others),
-        &forced,
-        after_ms,
-        taking.print.output,
-    )
+    print::forced(&taking.name, &others, &forced, after_ms, output)
 }
 
 pub(crate) async fn kill(kill: &Kill) -> Result<(), Exit> {
-    let client = service(&kill.service)?;
+    let client = service(&kill.view.service)?;
     let wanted = tenure_client::Kill {
         session: kill.session,
         cause: kill.cause.said(),
     };
     if kill.trial.explain {
-        return explained(&client, Ask::Kill(wanted), kill.print.output).await;
+        return explained(&client, Ask::Kill(wanted), kill.view.output).await;
     }
-    let killed = client.kill_session(wanted).await;
-    let killed = killed.map_err(|error| refused(&error))?;
-    print::killed(&killed, kill.print.output)
+    print::killed(&client.kill_session(wanted).await?, kill.view.output)
 }

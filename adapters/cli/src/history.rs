@@ -1,16 +1,15 @@
 //! `history`: the past events of locks. `watch`: their events as they happen.
 
-use crate::args::{Freshness, Output, Print, Service, name, prefix};
+use crate::args::{Freshness, Output, View, name, prefix};
 use crate::exit::Exit;
-use crate::print::{line, millis, mode, shared, text, time, warn_if_stale};
+use crate::print::{cause, lines, millis, mode, shared, text, time, warn_if_stale};
 use crate::table::Table;
-use crate::verbs::{refused, service};
+use crate::verbs::{outlast, service};
 use bytes::Bytes;
 use clap::Args;
-use serde_json::json;
+use serde_json::{Value, json};
 use tenure_client::{
-    Claim, ClusterTime, Error, EventId, EventPage, EventQuery, Key, Scope, Seen, Selector,
-    Transition,
+    Claim, ClusterTime, EventId, EventPage, EventQuery, Key, Scope, Seen, Selector, Transition,
 };
 use tenure_core::limits::HISTORY_PAGE_MAX;
 use tenure_core::machine::key::path_prefix;
@@ -27,9 +26,7 @@ pub(crate) struct History {
     #[command(flatten)]
     freshness: Freshness,
     #[command(flatten)]
-    service: Service,
-    #[command(flatten)]
-    print: Print,
+    view: View,
 }
 
 /// The arguments of `watch`.
@@ -38,9 +35,7 @@ pub(crate) struct Watch {
     #[command(flatten)]
     of: Of,
     #[command(flatten)]
-    service: Service,
-    #[command(flatten)]
-    print: Print,
+    view: View,
 }
 
 /// The locks whose events are read, and where to begin.
@@ -62,48 +57,39 @@ struct Of {
 
 /// Prints the last events, or with `--since` the first ones after that position.
 pub(crate) async fn history(history: &History) -> Result<(), Exit> {
-    let client = service(&history.service)?;
+    let client = service(&history.view.service)?;
     let recall = EventQuery {
         of: history.of.scope(),
         after: history.of.since,
         limit: history.limit,
     };
     let seen = match history.freshness.stale {
-        true => client.history_stale(recall).await,
-        false => client.history(recall).await,
+        true => client.history_stale(recall).await?,
+        false => client.history(recall).await?,
     };
-    let seen = seen.map_err(|error| refused(&error))?;
     warn_if_stale(&seen);
-    print(&seen, &mut head(), history.print.output)?;
+    print(&seen, &mut head(), history.view.output)?;
     let is_full = seen.value.transitions.len() >= history.limit;
     if history.of.since.is_none() && is_full {
         let limit = history.limit;
         eprintln!("tenure: these are the last {limit} events; --limit shows more");
     }
     if history.of.since.is_some() && seen.value.upto < EventId::end_of(seen.slot) {
-        eprintln!(
-            "tenure: there are later events: --since {}",
-            seen.value.upto
-        );
+        let upto = seen.value.upto;
+        eprintln!("tenure: there are later events: --since {upto}");
     }
     Ok(())
 }
 
 /// Prints events as they happen, from now on or from the given position.
 pub(crate) async fn watch(watch: &Watch) -> Result<(), Exit> {
-    let client = service(&watch.service)?;
-    let watching = client.watch(watch.of.scope(), watch.of.since).await;
-    let mut watching = watching.map_err(|error| refused(&error))?;
+    let client = service(&watch.view.service)?;
+    let mut watching = client.watch(watch.of.scope(), watch.of.since).await?;
     let mut table = head();
     loop {
         match watching.next().await {
-            Ok(seen) => print(&seen, &mut table, watch.print.output)?,
-            // An outage may be just what the user watches for, so this continues when a server
-            // answers again.
-            Err(error) if error.is_no_service() && !matches!(error, Error::Closed) => {
-                eprintln!("tenure: {error}")
-            }
-            Err(error) => return Err(refused(&error)),
+            Ok(seen) => print(&seen, &mut table, watch.view.output)?,
+            Err(error) => outlast(&error)?,
         }
     }
 }
@@ -128,10 +114,8 @@ fn print(seen: &Seen<EventPage>, table: &mut Table<7>, output: Output) -> Result
     }
     let events = past.transitions.iter();
     match output {
-        Output::Table => table.page(&events.map(|event| row(event, now)).collect::<Vec<_>>()),
-        Output::Json => events
-            .map(|event| document(event, now))
-            .try_for_each(|text| line(&text)),
+        Output::Table => table.page(events.map(|event| row(event, now))),
+        Output::Json => lines(events.map(|event| document(event, now))),
     }
 }
 
@@ -144,10 +128,6 @@ fn row(event: &Transition, now: ClusterTime) -> [String; 7] {
         Claim::Grant(fence) => format!("fence {fence}"),
         Claim::Ticket(ticket) => format!("ticket {ticket}"),
     };
-    let why = event.cause.as_ref().map(|cause| {
-        let (by, reason) = (text(cause.by.as_bytes()), text(cause.reason.as_bytes()));
-        format!("{by}: {reason}")
-    });
     [
         time(millis(now.since(event.stamp))),
         event.what.name().to_owned(),
@@ -155,11 +135,11 @@ fn row(event: &Transition, now: ClusterTime) -> [String; 7] {
         mode(event.mode),
         claim,
         text(&event.holder),
-        why.unwrap_or_default(),
+        event.cause.as_ref().map(cause).unwrap_or_default(),
     ]
 }
 
-fn document(event: &Transition, now: ClusterTime) -> String {
+fn document(event: &Transition, now: ClusterTime) -> Value {
     let (fence, ticket) = match event.claim {
         Claim::Grant(fence) => (Some(fence.get()), None),
         Claim::Ticket(ticket) => (None, Some(ticket.to_string())),
@@ -172,12 +152,12 @@ fn document(event: &Transition, now: ClusterTime) -> String {
         "fence": fence,
         "ticket": ticket,
         "lock_delay_ms": event.delay_ms,
-        "by": cause.map(|cause| text(cause.by.as_bytes())),
-        "reason": cause.map(|cause| text(cause.reason.as_bytes())),
+        "by": cause.map(|cause| text(&cause.by)),
+        "reason": cause.map(|cause| text(&cause.reason)),
         "at": event.moment.to_string(),
         "age_ms": millis(now.since(event.stamp)),
     });
-    shared(value, event.mode).to_string()
+    shared(value, event.mode)
 }
 
 fn moment(text: &str) -> Result<EventId, String> {

@@ -13,11 +13,7 @@ pub(crate) fn of(pid: Pid, program: &OsStr) -> String {
     let (host, program) = (host.nodename().to_string_lossy(), program.to_string_lossy());
     let holder = format!("{user}@{host} pid {pid} {program}");
     let holder = holder.trim_end();
-    let mut end = HOLDER_BYTES_MAX.min(holder.len());
-    while !holder.is_char_boundary(end) {
-        end -= 1;
-    }
-    holder[..end].to_owned()
+    holder[..holder.floor_char_boundary(HOLDER_BYTES_MAX)].to_owned()
 }
 
 /// The holder's name for the parent of this process, which still runs after this one has ended.

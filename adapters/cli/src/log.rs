@@ -32,16 +32,6 @@ pub(crate) enum LogFormat {
     Json,
 }
 
-impl LogFormat {
-    /// The value of `--log-format`.
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            Self::Text => "text",
-            Self::Json => "json",
-        }
-    }
-}
-
 /// The number of this server. Zero until it is known.
 static SERVER: AtomicU64 = AtomicU64::new(0);
 static IS_JSON: AtomicBool = AtomicBool::new(false);
@@ -56,7 +46,7 @@ pub(crate) fn begin(format: LogFormat, default: &str) -> Result<(), Exit> {
     let said = std::env::var_os(filter::VARIABLE).unwrap_or_default();
     let filter = filter::parse(&said.to_string_lossy(), default);
     let filter = filter.map_err(|error| Exit::new(Code::Usage, error))?;
-    messages::begin(left_out).map_err(|error| Exit::new(Code::System, error))?;
+    messages::begin(left_out)?;
     std::panic::set_hook(Box::new(panicked));
     let log = tracing_subscriber::fmt()
         .with_env_filter(filter)
@@ -77,11 +67,7 @@ pub(crate) fn begin(format: LogFormat, default: &str) -> Result<(), Exit> {
 fn left_out(count: u64) -> String {
     const MESSAGE: &str = "log lines were dropped: standard error did not accept them in time";
     if IS_JSON.load(Ordering::Relaxed) {
-        let said = Said {
-            message: MESSAGE.to_owned(),
-            fields: Map::from_iter([("count".to_owned(), Value::from(count))]),
-        };
-        let line = said.line(Level::WARN, module_path!());
+        let line = own_line(Level::WARN, MESSAGE, "count", count);
         return line.map_or_else(|_| String::new(), |line| line + "\n");
     }
     let mut line = String::new();
@@ -129,11 +115,6 @@ pub(crate) fn notice(text: fmt::Arguments<'_>) {
     }
 }
 
-/// Waits until everything is written, for a second at most.
-pub(crate) fn flush() {
-    messages::flush();
-}
-
 fn say(lines: &str) {
     // If standard error is closed, the message is lost.
     drop(messages::Lines.write_all(lines.as_bytes()));
@@ -147,19 +128,21 @@ pub(crate) fn name(server: NodeId) {
 /// Logs why this process ends, in the format of the log. `TENURE_LOG` does not suppress it, since
 /// it is the most important line.
 pub(crate) fn last_word(exit: &Exit) {
-    let line = IS_JSON.load(Ordering::Relaxed).then(|| {
-        let code = ("exit_code".to_owned(), Value::from(exit.code as u8));
-        let said = Said {
-            message: exit.to_string(),
-            fields: Map::from_iter([code]),
-        };
-        said.line(Level::ERROR, module_path!())
-    });
-    match line {
+    let code = u64::from(exit.code as u8);
+    let json = || own_line(Level::ERROR, &exit.message, "exit_code", code);
+    match IS_JSON.load(Ordering::Relaxed).then(json) {
         Some(Ok(line)) => say(&format!("{line}\n")),
         Some(Err(_)) | None => say(&format!("tenure: {exit}\n")),
     }
     messages::flush();
+}
+
+/// A message of this module with one field, as JSON.
+fn own_line(level: Level, message: &str, field: &str, value: u64) -> Result<String, fmt::Error> {
+    let mut line = Line::new(level, module_path!())?;
+    line.message = message.to_owned();
+    line.fields.insert(field.to_owned(), value.into());
+    line.json()
 }
 
 fn server() -> Option<u64> {
@@ -203,33 +186,30 @@ where
         mut to: Writer<'_>,
         event: &Event<'_>,
     ) -> fmt::Result {
-        let mut said = Said::default();
-        event.record(&mut said);
         let about = event.metadata();
-        writeln!(to, "{}", said.line(*about.level(), about.target())?)
+        let mut line = Line::new(*about.level(), about.target())?;
+        event.record(&mut line);
+        writeln!(to, "{}", line.json()?)
     }
 }
 
-/// The message and the fields of an event.
-#[derive(Default)]
-struct Said {
-    message: String,
-    fields: Map<String, Value>,
-}
-
-impl Said {
-    fn line(self, level: Level, target: &str) -> Result<String, fmt::Error> {
+impl<'a> Line<'a> {
+    /// An event of this moment, as yet without a message and fields.
+    fn new(level: Level, target: &'a str) -> Result<Self, fmt::Error> {
         let mut time = String::new();
         SystemTime.format_time(&mut Writer::new(&mut time))?;
-        let line = Line {
+        Ok(Self {
             time,
             level: level.as_str().to_lowercase(),
             server: server(),
-            message: self.message,
+            message: String::new(),
             target,
-            fields: self.fields,
-        };
-        serde_json::to_string(&line).map_err(|_| fmt::Error)
+            fields: Map::new(),
+        })
+    }
+
+    fn json(&self) -> Result<String, fmt::Error> {
+        serde_json::to_string(self).map_err(|_| fmt::Error)
     }
 
     fn field(&mut self, field: &Field, value: impl Into<Value>) {
@@ -237,7 +217,7 @@ impl Said {
     }
 }
 
-impl Visit for Said {
+impl Visit for Line<'_> {
     fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
         let text = format!("{value:?}");
         if field.name() == "message" {

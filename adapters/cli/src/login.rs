@@ -2,11 +2,10 @@
 
 use crate::args::http;
 use crate::exit::{Code, Exit};
-use crate::print;
+use crate::print::{self, list};
 use clap::Args;
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use serde::{Deserialize, Serialize};
-use std::fmt::Display;
 use std::fs::{self, OpenOptions};
 use std::io::{self, IsTerminal as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
@@ -16,6 +15,9 @@ use tenure_core::values::{Address, bare};
 use tenure_rt::net::{Dialer, OnLoopback};
 use tenure_rt::tls::{AuthorityId, Connector};
 use tenure_server::ask::{Ask, ask_at, text_at};
+
+/// The message for a text that does not have the form of an API key.
+pub(crate) const NO_API_KEY: &str = "not an API key: `tenure user add` prints one, tnr_…_…";
 
 /// The arguments of `login`.
 #[derive(Debug, Args)]
@@ -39,16 +41,12 @@ impl Login {
         let Some(file) = folder().map(|folder| folder.join("login")) else {
             return Ok(None);
         };
-        let said = |error: &dyn Display| format!("{}: {error}", file.display());
-        match fs::read(&file) {
-            Ok(bytes) => {
-                let login = serde_json::from_slice(&bytes);
-                login.map(Some).map_err(|error| said(&error))
-            }
-            // Either there is no login, or HOME belongs to another account than that of this
-            // process.
-            Err(_) => Ok(None),
-        }
+        // Either there is no login, or HOME belongs to another account than that of this process.
+        let Ok(bytes) = fs::read(&file) else {
+            return Ok(None);
+        };
+        let login = serde_json::from_slice(&bytes).map(Some);
+        login.map_err(|error| format!("{}: {error}", file.display()))
     }
 }
 
@@ -89,54 +87,41 @@ pub(crate) async fn login(login: &LogIn) -> Result<(), Exit> {
         let what = "neither HOME nor XDG_CONFIG_HOME is set: use TENURE_API_KEY";
         Exit::new(Code::Config, what)
     })?;
-    let api_key = ask_for_key().map_err(|error| Exit::new(Code::System, error))?;
-    let (_, dialer) = cluster_of(&api_key).and_then(dialer_to).ok_or_else(|| {
-        let what = "not an API key: `tenure user add` prints one, tnr_…_…";
-        Exit::new(Code::Usage, what)
-    })?;
+    let api_key = ask_for_key()?;
+    let known = cluster_of(&api_key).and_then(dialer_to);
+    let (_, dialer) = known.ok_or_else(|| Exit::new(Code::Usage, NO_API_KEY))?;
     let ask = |path| Ask {
         api_key: Some(&api_key),
         ..Ask::get(path)
     };
-    let silent = |error| Exit::new(Code::NoService, format!("{at}: {error}"));
-    let mut answers = Vec::new();
-    for path in ["/v1/me", "/v1/cluster"] {
-        let answer = ask_at(&dialer, &at, &ask(path)).await;
-        let (status, answer) = answer.map_err(silent)?;
+    let silent = Exit::about(Code::NoService, &at);
+    let read = async |path| {
+        let (status, answer) = ask_at(&dialer, &at, &ask(path)).await.map_err(&silent)?;
         if status != 200 {
-            let why = answer["detail"]
-                .as_str()
-                .unwrap_or("it refuses the API key");
+            let why = answer["detail"].as_str();
+            let why = why.unwrap_or("it refuses the API key");
             return Err(Exit::new(Code::Refused, format!("{at}: {why}")));
         }
-        answers.push(answer);
-    }
-    let [me, cluster] = &answers[..] else {
-        unreachable!("a login asks two paths")
+        Ok(answer)
     };
-    let servers = cluster["servers"].as_array().into_iter().flatten();
+    let (me, cluster) = (read("/v1/me").await?, read("/v1/cluster").await?);
+    let servers = list(&cluster["servers"]).iter();
     let endpoints = servers.filter_map(|server| server["client"].as_str().map(str::to_owned));
     let known = Login {
         endpoints: endpoints.collect(),
         api_key: api_key.clone(),
     };
     let certificate = text_at(&dialer, &at, &ask("/ca.crt")).await;
-    let (status, authority) = certificate.map_err(silent)?;
+    let (status, authority) = certificate.map_err(&silent)?;
     // The certificate of the cluster contains this name at every address, and each client that asks
     // for the name gets it.
-    let (url, authority) = match status == 200 {
-        true => (
-            "https://tenure.internal".to_owned(),
-            Some((authority, at.as_str())),
-        ),
-        false => (format!("http://{at}"), None),
+    let url = match status {
+        200 => "https://tenure.internal".to_owned(),
+        _ => format!("http://{at}"),
     };
-    let curl = save(&folder, &known, authority);
-    let curl = curl.map_err(|error| {
-        let message = format!("{}: {error}", folder.display());
-        Exit::new(Code::System, message)
-    })?;
-    print::line(&format!(
+    let curl = save(&folder, &known, (status == 200).then_some((authority, &at)));
+    let curl = curl.map_err(Exit::about(Code::System, folder.display()))?;
+    print::line(format!(
         "Logged in as {}. For curl:  curl -K {} {url}/v1/locks",
         me["user"].as_str().unwrap_or("no user"),
         curl.display()
@@ -150,9 +135,7 @@ pub(crate) fn logout() -> Result<(), Exit> {
     };
     for name in ["login", "curl"] {
         match fs::remove_file(folder.join(name)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                return Err(Exit::new(Code::System, error));
-            }
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
             Ok(()) | Err(_) => {}
         }
     }

@@ -54,7 +54,7 @@ fn main() -> ExitCode {
     if let Some(words) = lock::words(std::env::args_os().skip(1)) {
         let service = words.service.clone();
         let done = service.begin().and_then(|()| run(Verb::Lock(words)));
-        return ended(done, || Some(service.endpoints()));
+        return ended(done, Some(service.endpoints()));
     }
     let words = Cli::command().try_get_matches();
     let words = words.unwrap_or_else(|error| args::hinted(error).exit());
@@ -62,31 +62,28 @@ fn main() -> ExitCode {
     let root = last(&words).try_get_one::<PathBuf>("root").ok().flatten();
     // To check a configuration file, `doctor` connects as the server of that file would.
     let has_file = matches!(last(&words).try_get_one::<PathBuf>("config"), Ok(Some(_)));
-    let said = said_endpoints(&words).filter(|_| !has_file);
-    let root = root.map(PathBuf::as_path);
-    let begun = said.map_or(Ok(()), |said| way::begin(root, &said));
-    ended(begun.and_then(|()| run(cli.verb)), || endpoints(&words))
+    let said = said_endpoints(&words);
+    let begun = match &said {
+        Some(said) if !has_file => way::begin(root.map(PathBuf::as_path), said),
+        _ => Ok(()),
+    };
+    let done = begun.and_then(|()| run(cli.verb));
+    ended(done, said.map(|said| way::endpoints(&said)))
 }
 
 /// The exit status after a command. If no server answered, the message gets the reason for each
 /// endpoint.
-fn ended(
-    verb: Result<ExitCode, Exit>,
-    endpoints: impl FnOnce() -> Option<Vec<String>>,
-) -> ExitCode {
-    match verb {
-        Ok(code) => code,
-        Err(mut exit) => {
-            if exit.code == Code::NoService
-                && !exit.has_reason
-                && let Some(endpoints) = endpoints()
-                && let Ok(why) = tenure_rt::block_on(reach::why(&endpoints))
-            {
-                exit.message += &format!(": {why}");
-            }
-            end(&exit)
+fn ended(done: Result<ExitCode, Exit>, endpoints: Option<Vec<String>>) -> ExitCode {
+    done.unwrap_or_else(|mut exit| {
+        if exit.code == Code::NoService
+            && !exit.has_reason
+            && let Some(endpoints) = endpoints
+            && let Ok(why) = tenure_rt::block_on(reach::why(&endpoints))
+        {
+            exit.message += &format!(": {why}");
         }
-    }
+        end(&exit)
+    })
 }
 
 /// The arguments of the innermost subcommand.
@@ -97,28 +94,16 @@ fn last(mut words: &ArgMatches) -> &ArgMatches {
     words
 }
 
-/// The addresses at which the command looked for servers, if it did.
-fn endpoints(words: &ArgMatches) -> Option<Vec<String>> {
-    said_endpoints(words).map(|said| way::endpoints(&said))
-}
-
-/// Whether the innermost subcommand has this option. Its matches tell that only in a debug build.
-fn has_option(command: &clap::Command, words: &ArgMatches, id: &str) -> bool {
-    match words.subcommand() {
-        Some((name, more)) => {
-            let inner = command.find_subcommand(name);
-            inner.is_some_and(|inner| has_option(inner, more, id))
-        }
-        None => command.get_arguments().any(|option| option.get_id() == id),
-    }
-}
-
 /// The addresses that the user gave. None if the command takes none.
-fn said_endpoints(words: &ArgMatches) -> Option<Vec<String>> {
-    if !has_option(&Cli::command(), words, "endpoints") {
-        return None;
+fn said_endpoints(mut words: &ArgMatches) -> Option<Vec<String>> {
+    let mut command = &Cli::command();
+    while let Some((name, more)) = words.subcommand() {
+        (command, words) = (command.find_subcommand(name)?, more);
     }
-    let said = last(words).try_get_many::<String>("endpoints").ok()?;
+    // The matches tell only in a debug build whether the command has this option.
+    let mut options = command.get_arguments();
+    options.find(|option| option.get_id() == "endpoints")?;
+    let said = words.try_get_many::<String>("endpoints").ok()?;
     Some(said.into_iter().flatten().cloned().collect())
 }
 

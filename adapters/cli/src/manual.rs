@@ -37,16 +37,10 @@ pub(crate) fn man(man: &Man) -> Result<(), Exit> {
     let folder = &man.folder;
     let made = std::fs::create_dir_all(folder);
     let made = made.and_then(|()| clap_mangen::generate_to(whole(), folder));
-    made.map_err(|error| Exit::new(Code::System, format!("{}: {error}", folder.display())))
+    made.map_err(Exit::about(Code::System, folder.display()))
 }
 
 /// All commands, including those that `--help` hides.
 fn whole() -> Command {
-    let command = Cli::command();
-    let verbs: Vec<String> = command
-        .get_subcommands()
-        .map(|verb| verb.get_name().to_owned())
-        .collect();
-    let shown = |command: Command, verb| command.mut_subcommand(verb, |verb| verb.hide(false));
-    verbs.into_iter().fold(command, shown)
+    Cli::command().mut_subcommands(|verb| verb.hide(false))
 }

@@ -1,15 +1,16 @@
 //! `member`: lists, adds, changes and removes the servers of the cluster.
 
-use crate::args::{Member, MemberVerb, One, Output, Service, warn};
+use crate::args::{Edit, MemberVerb, One, Output, Service, View};
 use crate::cluster::Servers;
 use crate::config::{MEMBER, ask, change, member_row, pairs, print_change, text};
 use crate::exit::{Code, Exit};
-use crate::print;
+use crate::print::{self, list};
 use crate::table::Table;
 use crate::way;
 use crate::web::{self, Ask};
 use serde_json::Value;
 use std::time::Duration;
+use tenure_core::time::HostTime;
 use tenure_core::values::{Invitation, Span};
 use tenure_rt::clock;
 use tenure_server::ask::text_at;
@@ -23,27 +24,14 @@ const DRAIN_PATIENCE: Duration = Duration::from_secs(15);
 /// How often to check which server leads.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-pub(crate) async fn member(member: &Member) -> Result<(), Exit> {
-    match &member.verb {
-        MemberVerb::Ls { service, print } => {
-            let members = web::read_config(service, "/v1/members").await?;
-            match print.output {
-                Output::Json => print::line(&members.to_string()),
-                Output::Table => ls(service, &members).await,
-            }
-        }
+pub(crate) async fn member(verb: &MemberVerb) -> Result<(), Exit> {
+    match verb {
+        MemberVerb::Ls(view) => ls(view).await,
         MemberVerb::Transfer { id, service } => transfer(*id, service).await,
         MemberVerb::Set { id, edit } => change("PATCH", &format!("/v1/members/{id}"), edit).await,
-        MemberVerb::Add(edit) => {
-            let form = pairs(&edit.settings)?;
-            let added = ask("POST", "/v1/members", form, edit.expect, &edit.service).await?;
-            print_new(&added)
-        }
+        MemberVerb::Add(edit) => add("/v1/members", edit).await,
         MemberVerb::Replace { id, edit } => {
-            let path = format!("/v1/members/{id}:replace");
-            let form = pairs(&edit.settings)?;
-            let added = ask("POST", &path, form, edit.expect, &edit.service).await?;
-            print_new(&added)?;
+            add(&format!("/v1/members/{id}:replace"), edit).await?;
             recommend_rotation(*id, &edit.service).await;
             Ok(())
         }
@@ -60,11 +48,12 @@ pub(crate) async fn member(member: &Member) -> Result<(), Exit> {
         MemberVerb::Approve(one) => on_one("POST", one, ":approve", Vec::new()).await,
         MemberVerb::Drain { one, wait } => {
             on_one("POST", one, ":drain", Vec::new()).await?;
-            if *wait {
-                led_by_another(one).await
-            } else {
-                Ok(())
+            if !wait {
+                return Ok(());
             }
+            let deadline = clock::now().plus(DRAIN_PATIENCE);
+            let now = leader(&one.service).await?;
+            new_leader(&one.service, None, Some(one.id), now, deadline).await
         }
         MemberVerb::Undrain(one) => on_one("POST", one, ":undrain", Vec::new()).await,
         MemberVerb::Invite {
@@ -87,8 +76,7 @@ pub(crate) async fn member(member: &Member) -> Result<(), Exit> {
         }
         MemberVerb::Uninvite { hash, service } => {
             let form = vec![("secret_hash", hash.as_str())];
-            let changed = ask("POST", "/v1/members:uninvite", form, None, service).await?;
-            print_change(&changed)
+            print_change(&ask("POST", "/v1/members:uninvite", form, None, service).await?)
         }
     }
 }
@@ -99,9 +87,9 @@ async fn recommend_rotation(gone: u64, service: &Service) {
     for http in at {
         // Only servers with TLS have a certificate.
         if let Ok((200, _)) = text_at(way::dialer(), &http, &Ask::get("/ca.crt")).await {
-            warn(&format!(
-                "server {gone} knew the token key: replace that, see `tenure token-key --help`"
-            ));
+            eprintln!(
+                "tenure: server {gone} knew the token key: replace that, see `tenure token-key --help`"
+            );
             return;
         }
     }
@@ -117,7 +105,7 @@ async fn print_invitation(secret: &str, service: &Service) -> Result<(), Exit> {
     };
     let at = web::addresses(service).await?;
     let at = at.first().map_or("HOST:7600", String::as_str);
-    print::line(&format!(
+    print::line(format!(
         "tenure serve --join {at} --invite {invitation} --data DIR --listen HOST:7600"
     ))
 }
@@ -127,7 +115,7 @@ async fn print_invitation(secret: &str, service: &Service) -> Result<(), Exit> {
 fn in_seconds(ttl: &str) -> Option<String> {
     let span = Span::parse(ttl).ok().filter(|span| span.may_be_seconds())?;
     let seconds = format!("{}s", span.ms());
-    warn(&format!("ttl={ttl} has no unit: it means {seconds}"));
+    eprintln!("tenure: ttl={ttl} has no unit: it means {seconds}");
     Some(seconds)
 }
 
@@ -138,63 +126,43 @@ async fn on_one(
     form: Vec<(&str, &str)>,
 ) -> Result<(), Exit> {
     let path = format!("/v1/members/{}{verb}", one.id);
-    let changed = ask(method, &path, form, one.expect, &one.service).await?;
-    print_change(&changed)
+    print_change(&ask(method, &path, form, one.expect, &one.service).await?)
 }
 
-async fn transfer(id: Option<u64>, service: &Service) -> Result<(), Exit> {
-    let to = id;
+async fn transfer(to: Option<u64>, service: &Service) -> Result<(), Exit> {
     let id = to.map(|id| id.to_string());
     let form: Vec<_> = id.iter().map(|id| ("to", id.as_str())).collect();
-    let ask = Ask {
-        method: "POST",
-        path: "/v1/cluster:transfer-leader",
-        form: &form,
-        expect: None,
-        key: None,
-        traceparent: None,
-        api_key: None,
-    };
-    let asked = web::ask(service, &ask).await?;
-    let before = leader(&asked);
-    let mut now = before;
+    let asked = web::post(service, "/v1/cluster:transfer-leader", &form).await?;
+    let before = asked["leader"].as_u64();
     let deadline = clock::now().plus(TRANSFER_PATIENCE);
-    while !is_done(to, before, now) {
+    new_leader(service, to, before, before, deadline).await
+}
+
+/// Waits until the server `to` leads, or if none is named, another one than `before`. `now` is the
+/// last known leader.
+async fn new_leader(
+    service: &Service,
+    to: Option<u64>,
+    before: Option<u64>,
+    mut now: Option<u64>,
+    deadline: HostTime,
+) -> Result<(), Exit> {
+    let is_done = |now: Option<u64>| match to {
+        Some(_) => now == to,
+        None => now.is_some() && before.is_some() && now != before,
+    };
+    while !is_done(now) {
         if clock::now() >= deadline {
             return Err(Exit::new(Code::Refused, stays(to, now)));
         }
         clock::sleep(LOOK_EVERY).await;
-        now = leader(&web::ask(service, &Ask::get("/v1/cluster")).await?);
+        now = leader(service).await?;
     }
-    print::line(&format!("Server {} leads.", now.unwrap_or_default()))
+    print::line(format!("Server {} leads.", now.unwrap_or_default()))
 }
 
-/// Waits until another server leads than the drained one.
-async fn led_by_another(one: &One) -> Result<(), Exit> {
-    let deadline = clock::now().plus(DRAIN_PATIENCE);
-    loop {
-        let now = leader(&web::ask(&one.service, &Ask::get("/v1/cluster")).await?);
-        if let Some(now) = now.filter(|now| *now != one.id) {
-            return print::line(&format!("Server {now} leads."));
-        }
-        if clock::now() >= deadline {
-            return Err(Exit::new(Code::Refused, stays(None, now)));
-        }
-        clock::sleep(LOOK_EVERY).await;
-    }
-}
-
-fn leader(cluster: &Value) -> Option<u64> {
-    cluster["leader"].as_u64()
-}
-
-/// Whether the transfer is done: the requested server leads, or if none was named, another one than
-/// before.
-fn is_done(to: Option<u64>, before: Option<u64>, now: Option<u64>) -> bool {
-    match to {
-        Some(_) => now == to,
-        None => now.is_some() && before.is_some() && now != before,
-    }
+async fn leader(service: &Service) -> Result<Option<u64>, Exit> {
+    Ok(web::get(service, "/v1/cluster").await?["leader"].as_u64())
 }
 
 /// The message for a transfer that failed.
@@ -210,21 +178,27 @@ fn stays(to: Option<u64>, now: Option<u64>) -> String {
     }
 }
 
-fn print_new(added: &Value) -> Result<(), Exit> {
-    print_change(added)?;
+/// Adds a server, and says how to start it.
+async fn add(path: &str, edit: &Edit) -> Result<(), Exit> {
+    let form = pairs(&edit.settings)?;
+    let added = ask("POST", path, form, edit.expect, &edit.service).await?;
+    print_change(&added)?;
     let id = &added["id"];
-    let before = if added["already"] == true {
-        "It was already added. "
-    } else {
-        ""
+    let before = match added["already"] == true {
+        true => "It was already added. ",
+        false => "",
     };
-    print::line(&format!(
+    print::line(format!(
         "{before}Next: start server {id} with `id = {id}` under [join] in its configuration file."
     ))
 }
 
 /// Prints each member with its state, and the leader.
-async fn ls(service: &Service, members: &Value) -> Result<(), Exit> {
+async fn ls(View { service, output }: &View) -> Result<(), Exit> {
+    let members = web::read_config(service, "/v1/members").await?;
+    if *output == Output::Json {
+        return print::line(members);
+    }
     let servers = Servers::ask(&web::addresses(service).await?).await?;
     let leader = servers.leader();
     let state = |member: &Value| {
@@ -235,40 +209,26 @@ async fn ls(service: &Service, members: &Value) -> Result<(), Exit> {
             false => "down",
         }
     };
-    let rows = |list: &str, state: &dyn Fn(&Value) -> &'static str| {
-        let list = members[list].as_array().into_iter().flatten();
-        let row = |member| {
-            let [id, role, next, peer, client, http, location] = member_row(member);
-            [
-                id,
-                state(member).to_owned(),
-                role,
-                next,
-                peer,
-                client,
-                http,
-                location,
-            ]
-        };
-        list.map(row).collect::<Vec<_>>()
+    let row = |member: &Value, state: &str| {
+        let [id, role, next, peer, client, http, location] = member_row(member);
+        let state = state.to_owned();
+        [id, state, role, next, peer, client, http, location]
     };
     let [id, role, next, peer, client, http, location] = MEMBER;
     let head = [id, "STATE", role, next, peer, client, http, location];
-    let all = [rows("members", &state), rows("leaving", &|_| "leaves")];
-    Table::new(head).page(&all.concat())?;
-    for invitation in members["invitations"].as_array().into_iter().flatten() {
-        print::line(&invitation_line(invitation))?;
-    }
-    Ok(())
+    let [staying, leaving, invitations] =
+        ["members", "leaving", "invitations"].map(|name| list(&members[name]).iter());
+    let staying = staying.map(|member| row(member, state(member)));
+    Table::new(head).page(staying.chain(leaving.map(|member| row(member, "leaves"))))?;
+    print::lines(invitations.map(invitation_line))
 }
 
 fn invitation_line(invitation: &Value) -> String {
     let hash: String = text(&invitation["secret_hash"]).chars().take(8).collect();
     let seconds = invitation["remaining_ms"].as_u64().unwrap_or_default() / 1000;
-    let approve = if invitation["approve"] == true {
-        ", needs approval"
-    } else {
-        ""
+    let approve = match invitation["approve"] == true {
+        true => ", needs approval",
+        false => "",
     };
     let role = text(&invitation["role"]);
     format!("invitation {hash}   role {role}{approve}   for {seconds} s")

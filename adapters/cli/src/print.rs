@@ -5,11 +5,12 @@ use crate::exit::{Code, Exit};
 use crate::shown;
 use crate::verbs::holders;
 use serde_json::{Value, json};
+use std::fmt::Display;
 use std::io::{ErrorKind, IsTerminal as _, Write as _};
 use std::time::Duration;
 use tenure_client::{
-    Blocker, Explained, Fence, Forced, Grant, Key, Killed, LockView, Mode, Part, Parts, Renewed,
-    Seen, codes,
+    Blocker, Cause, Explained, Fence, Forced, Grant, Key, Killed, Mode, Part, Parts, Renewed, Seen,
+    codes,
 };
 use tenure_core::limits::BLOCKERS_SHOWN_MAX;
 use tenure_core::token::TokenText;
@@ -22,30 +23,25 @@ const BROKEN_PIPE: i32 = 141;
 pub(crate) fn grant(grant: &Grant, token: &TokenText, output: Output) -> Result<(), Exit> {
     let (fence, ttl, name) = (grant.fence, grant.remaining_ms, grant.key());
     if output == Output::Json {
-        let value = json!({
+        return line(json!({
             "lock": name.to_string(),
             "token": token.to_string(),
             "fence": fence.get(),
             "ttl_ms": ttl,
             "holder": text(&grant.holder),
             "all": parts_json(&grant.parts),
-        });
-        return line(&value.to_string());
+        }));
     }
     let mode = mode(grant.parts.first().mode);
-    let ends = ttl.map(|ttl| format!("   for {}", time(ttl)));
-    let first = format!(
-        "{name}   {mode}   fence {fence}{}",
-        ends.unwrap_or_default()
-    );
-    let mut said = std::iter::once(first).chain(others(&grant.parts));
+    let ends = ttl.map_or_else(String::new, |ttl| format!("   for {}", time(ttl)));
+    let first = format!("{name}   {mode}   fence {fence}{ends}");
+    let said = std::iter::once(first).chain(others(&grant.parts));
     if std::io::stdout().is_terminal() {
-        said.try_for_each(|text| line(&text))?;
-        return line(&format!("  token   {token}"));
+        return lines(said.chain([format!("  token   {token}")]));
     }
     // This allows `T=$(tenure acquire …)`.
     said.for_each(|text| eprintln!("{text}"));
-    line(&token.to_string())
+    line(token)
 }
 
 /// The locks of a claim besides the first one, which names it.
@@ -73,37 +69,30 @@ pub(crate) fn shared(mut value: Value, mode: Mode) -> Value {
 pub(crate) fn renewed(name: &Key, renewed: &Renewed, output: Output) -> Result<(), Exit> {
     let (ttl_ms, revoked_ms) = (millis(renewed.ttl), renewed.revoked.map(millis));
     if output == Output::Json {
-        let value = json!({
+        return line(json!({
             "lock": name.to_string(),
             "ttl_ms": ttl_ms,
             "revoked_ms": revoked_ms,
-        });
-        return line(&value.to_string());
+        }));
     }
-    line(&format!("{name}   for {}", time(ttl_ms)))?;
-    match revoked_ms {
-        Some(left) => line(&format!(
-            "  revoked: it ends in {}, and renewals do not prolong it",
-            at_most(left)
-        )),
-        None => Ok(()),
-    }
+    line(format!("{name}   for {}", time(ttl_ms)))?;
+    let revoked = |left| format!("  revoked: it ends in {left}, and renewals do not prolong it");
+    lines(revoked_ms.map(at_most).map(revoked))
 }
 
 /// Prints a grant after its modes were changed.
 pub(crate) fn converted(parts: &Parts, fence: Fence, output: Output) -> Result<(), Exit> {
     let first = parts.first();
     if output == Output::Json {
-        let value = json!({
+        return line(json!({
             "lock": first.key.to_string(),
             "fence": fence.get(),
             "all": parts_json(parts),
-        });
-        return line(&value.to_string());
+        }));
     }
     let mode = mode(first.mode);
-    line(&format!("{}   {mode}   fence {fence}", first.key))?;
-    others(parts).try_for_each(|text| line(&text))
+    line(format!("{}   {mode}   fence {fence}", first.key))?;
+    lines(others(parts))
 }
 
 /// Warns people that an answer may be outdated. Programs do not read standard error.
@@ -118,14 +107,6 @@ pub(crate) fn warn_of_stale() {
     eprintln!("tenure: this is the last state that one server knows; it may be outdated");
 }
 
-/// Prints one lock with its holders and its queue.
-pub(crate) fn lock(view: &LockView, output: Output) -> Result<(), Exit> {
-    match output {
-        Output::Json => line(&shown::json(view)),
-        Output::Table => shown::lines(view).iter().try_for_each(|text| line(text)),
-    }
-}
-
 /// Prints the forecast for a request. If it would be refused, the command fails as if it had been.
 pub(crate) fn explained(explained: &Explained, output: Output) -> Result<(), Exit> {
     let (would, position, no, by) = match explained {
@@ -136,14 +117,13 @@ pub(crate) fn explained(explained: &Explained, output: Output) -> Result<(), Exi
     };
     if output == Output::Json {
         let holder = |by: &Blocker| json!({ "holder": text(&by.holder), "fence": by.fence.get() });
-        let value = json!({
+        line(json!({
             "would": would,
             "position": position,
             "code": no.and_then(|no| codes::by_number(no.code)).map(|code| code.name),
             "detail": no.map(|no| &no.text),
             "holders": by.iter().map(holder).collect::<Vec<_>>(),
-        });
-        line(&value.to_string())?;
+        }))?;
     }
     if let Some(no) = no {
         let why = format!("it would be refused: {}{}", no.text, holders(by));
@@ -152,37 +132,33 @@ pub(crate) fn explained(explained: &Explained, output: Output) -> Result<(), Exi
     if output == Output::Json {
         return Ok(());
     }
-    line(&match explained {
+    line(match explained {
         Explained::Get(parts) => {
-            let names: Vec<String> = parts.iter().map(|part| part.key.to_string()).collect();
-            format!("The claim would get {} at once.", names.join(" and "))
+            let names = joined(parts.iter().map(|part| &part.key), " and ");
+            format!("The claim would get {names} at once.")
         }
         Explained::Do { ends } if ends.is_empty() => {
             "The request would succeed, and no holder would lose a lock.".to_owned()
         }
         Explained::Do { .. } => "The request would succeed, and end this grant:".to_owned(),
         Explained::Wait { position, .. } => {
-            format!(
-                "The claim would wait, as the {} in the queue.",
-                ordinal(*position)
-            )
+            let place = ordinal(*position);
+            format!("The claim would wait, as the {place} in the queue.")
         }
         Explained::Fail(no) => no.text.clone(),
     })?;
     for holder in by {
         let (who, fence) = (text(&holder.holder), holder.fence);
-        line(&format!("  held by   {who}   fence {fence}"))?;
+        line(format!("  held by   {who}   fence {fence}"))?;
     }
-    match by.len() {
-        BLOCKERS_SHOWN_MAX.. => line(&format!("  {}", shown::only_some(by.len()))),
-        _ => Ok(()),
-    }
+    lines((by.len() >= BLOCKERS_SHOWN_MAX).then(|| shown::only_some(by.len())))
 }
 
 /// Prints a grant that was taken from its holder, or that was revoked and ends after `after_ms`.
 /// `others` are the other locks of its claim.
 pub(crate) fn forced(
-    (name, others): (&Key, &[Key]),
+    name: &Key,
+    others: &[Key],
     forced: &Forced,
     after_ms: Option<u64>,
     output: Output,
@@ -190,37 +166,32 @@ pub(crate) fn forced(
     let (holder, fence) = (text(&forced.holder), forced.fence);
     let remaining_ms = forced.remaining.map(millis);
     if output == Output::Json {
-        let value = json!({
+        return line(json!({
             "lock": name.to_string(),
             "fence": fence.get(),
             "hard": forced.hard,
             "holder": holder,
             "remaining_ms": remaining_ms,
             "others": others.iter().map(ToString::to_string).collect::<Vec<_>>(),
-        });
-        return line(&value.to_string());
+        }));
     }
-    let others = shown::others(others);
+    let how = if forced.hard { "taken" } else { "revoked" };
+    line(format!("{name}   {how} from {holder}   fence {fence}"))?;
+    lines(shown::others(others))?;
     if !forced.hard {
         let left = remaining_ms.unwrap_or_default();
         let why = match left > after_ms.unwrap_or_default() {
             true => ": a renewal has already promised it that long",
             false => "",
         };
-        line(&format!("{name}   revoked from {holder}   fence {fence}"))?;
-        others.iter().try_for_each(|others| line(others))?;
-        return line(&format!(
-            "  it ends in {}, or when its holder releases it{why}",
-            at_most(left)
+        let left = at_most(left);
+        return line(format!(
+            "  it ends in {left}, or when its holder releases it{why}"
         ));
     }
-    line(&format!("{name}   taken from {holder}   fence {fence}"))?;
-    others.iter().try_for_each(|others| line(others))?;
-    let until = remaining_ms.map_or_else(
-        || "for ever".to_owned(),
-        |left| format!("for up to {}", at_most(left)),
-    );
-    line(&format!(
+    let until = remaining_ms.map(|left| format!("for up to {}", at_most(left)));
+    let until = until.as_deref().unwrap_or("for ever");
+    line(format!(
         "  this client may still rely on the lock {until}: only a storage that checks fences refuses its writes"
     ))
 }
@@ -230,16 +201,15 @@ pub(crate) fn killed(killed: &Killed, output: Output) -> Result<(), Exit> {
     let (session, client) = (killed.session.to_hex(), text(&killed.identifier));
     let remaining_ms = millis(killed.remaining);
     if output == Output::Json {
-        let value = json!({
+        return line(json!({
             "session": session,
             "hard": true,
             "identifier": client,
             "remaining_ms": remaining_ms,
-        });
-        return line(&value.to_string());
+        }));
     }
     line(format!("session {session}   ended   {client}").trim_end())?;
-    line(&format!(
+    line(format!(
         "  its client may still rely on its locks for up to {}: only a storage that checks fences refuses its writes",
         at_most(remaining_ms)
     ))
@@ -262,20 +232,30 @@ pub(crate) fn mode(mode: Mode) -> String {
 }
 
 /// Text from another client, without characters that could move the cursor or forge a line.
-pub(crate) fn text(bytes: &[u8]) -> String {
-    let text = String::from_utf8_lossy(bytes);
+pub(crate) fn text(bytes: impl AsRef<[u8]>) -> String {
+    let text = String::from_utf8_lossy(bytes.as_ref());
     let harmless = |letter: char| if letter.is_control() { '?' } else { letter };
     text.chars().map(harmless).collect()
 }
 
 /// A text of an answer, made safe by [`text`].
 pub(crate) fn word(value: &Value) -> String {
-    text(value.as_str().unwrap_or_default().as_bytes())
+    text(value.as_str().unwrap_or_default())
 }
 
-/// A duration in milliseconds from an answer. `-` if it has none.
-pub(crate) fn age(value: &Value) -> String {
-    value.as_u64().map_or_else(|| "-".to_owned(), time)
+/// The elements of a list in an answer. Empty if the value is no list.
+pub(crate) fn list(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// The operator who took a lock, and the reason.
+pub(crate) fn cause(cause: &Cause) -> String {
+    format!("{}: {}", text(&cause.by), text(&cause.reason))
+}
+
+/// A duration in milliseconds, or `-` if there is none.
+pub(crate) fn age(millis: Option<u64>) -> String {
+    millis.map_or_else(|| "-".to_owned(), time)
 }
 
 pub(crate) fn time(millis: u64) -> String {
@@ -312,15 +292,24 @@ pub(crate) fn ordinal(place: u64) -> String {
 
 /// Prints one line. If the reader has closed the pipe (`tenure ls | head`), the command ends like
 /// other programs do.
-pub(crate) fn line(text: &str) -> Result<(), Exit> {
-    let printed = writeln!(std::io::stdout(), "{text}");
-    if printed
-        .as_ref()
-        .is_err_and(|error| error.kind() == ErrorKind::BrokenPipe)
-    {
-        std::process::exit(BROKEN_PIPE);
+pub(crate) fn line(text: impl Display) -> Result<(), Exit> {
+    // Standard output gets the text in one piece, which saves system calls.
+    let text = text.to_string();
+    match writeln!(std::io::stdout(), "{text}") {
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => std::process::exit(BROKEN_PIPE),
+        printed => printed.map_err(Exit::about(Code::System, "standard output")),
     }
-    printed.map_err(|error| Exit::new(Code::System, format!("standard output: {error}")))
+}
+
+/// Prints each of these as a line.
+pub(crate) fn lines(all: impl IntoIterator<Item: Display>) -> Result<(), Exit> {
+    all.into_iter().try_for_each(line)
+}
+
+/// All of these, with the separator between them.
+pub(crate) fn joined(all: impl IntoIterator<Item: Display>, separator: &str) -> String {
+    let all: Vec<String> = all.into_iter().map(|one| one.to_string()).collect();
+    all.join(separator)
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Checks whether the given servers answer, and why not.
 
+use crate::print::joined;
 use crate::way;
 use bytes::BytesMut;
 use std::io::ErrorKind;
@@ -28,10 +29,8 @@ pub(crate) struct Heard {
 /// Asks all endpoints at once for the servers of the cluster. A server without a leader answers
 /// too.
 pub(crate) async fn ask_each(endpoints: &[String]) -> Vec<Heard> {
-    let asked: Vec<_> = endpoints
-        .iter()
-        .map(|endpoint| spawn(ask_one(endpoint.clone())))
-        .collect();
+    let ask = |endpoint: &String| spawn(ask_one(endpoint.clone()));
+    let asked: Vec<_> = endpoints.iter().map(ask).collect();
     let mut all = Vec::with_capacity(asked.len());
     for one in asked {
         all.extend(one.await);
@@ -83,10 +82,8 @@ async fn wants_tls(mut stream: Stream) -> bool {
         return false;
     }
     let mut heard = BytesMut::new();
-    if clock::timeout(HELLO_PATIENCE, stream.read(&mut heard))
-        .await
-        .is_some()
-    {
+    let hello = clock::timeout(HELLO_PATIENCE, stream.read(&mut heard)).await;
+    if hello.is_some() {
         return false;
     }
     let asked = async {
@@ -131,5 +128,5 @@ pub(crate) async fn why(endpoints: &[String]) -> String {
         };
         format!("{} {said}", heard.endpoint)
     });
-    each.collect::<Vec<_>>().join("; ")
+    joined(each, "; ")
 }

@@ -3,10 +3,11 @@
 use crate::args::{DEFAULT_ENDPOINTS, Serve};
 use crate::exit::{Code, Exit};
 use crate::log;
-use crate::several;
+use crate::print::joined;
+use crate::several::{self, DevServers};
 use crate::way;
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenure_core::node::output::Halt;
@@ -18,7 +19,7 @@ use tenure_rt::{block_on, clock, select, spawn};
 use tenure_server::settings::path_in;
 use tenure_server::{
     Counting, FoundingError, HostError, Join, JoinError, Origin, Proof, Server, Settings,
-    StartError, Status, TokenKey, key, messages,
+    StartError, Status, TokenKey, messages,
 };
 
 pub(crate) fn run(serve: &Serve) -> Result<(), Exit> {
@@ -38,14 +39,8 @@ fn run_logged(serve: &Serve) -> Result<(), Exit> {
     let mut patience = Duration::ZERO;
     loop {
         // Each start has its own runtime, which closes everything that the previous start had open.
-        let served = block_on(one(
-            serve,
-            &settings,
-            banner.take(),
-            parent.as_ref(),
-            patience,
-        ));
-        match served.map_err(|error| Exit::new(Code::System, error))?? {
+        let served = one(serve, &settings, banner.take(), parent.as_deref(), patience);
+        match block_on(served)?? {
             Ended::Asked => return Ok(()),
             Ended::Role => {}
         }
@@ -75,9 +70,8 @@ fn settings(serve: &Serve) -> Result<(Settings, Option<String>), Exit> {
         ("--token-file", &serve.token_file),
         ("--token-key", &serve.token_key),
     ] {
-        let checked = path.as_deref().map(|path| path_in(Path::new(""), path));
-        let checked = checked.transpose();
-        checked.map_err(|error| Exit::new(Code::Usage, format!("{flag}: {error}")))?;
+        let Some(path) = path else { continue };
+        path_in(Path::new(""), path).map_err(Exit::about(Code::Usage, flag))?;
     }
     if let Some(listen) = &serve.listen {
         let data = serve.data.clone().unwrap_or_default();
@@ -94,7 +88,7 @@ fn settings(serve: &Serve) -> Result<(Settings, Option<String>), Exit> {
         let mut settings = settings.map_err(|error| config(error.to_string()))?;
         if serve.bootstrap {
             let founds = settings.bootstrap();
-            founds.map_err(|error| config(format!("{}: {error}", path.display())))?;
+            founds.map_err(Exit::about(Code::Config, path.display()))?;
         }
         return Ok((settings, None));
     }
@@ -102,15 +96,20 @@ fn settings(serve: &Serve) -> Result<(Settings, Option<String>), Exit> {
         let what = "add --dev for a development server, or --config FILE for a member of a cluster";
         return Err(Exit::new(Code::Usage, what));
     }
+    let dev = DevServers::of(serve);
     let Some(member) = serve.member else {
-        let mut settings = Settings::dev(&dev_data(serve), serve.port);
+        let mut settings = Settings::dev(&dev.data, serve.port);
         settings.tls = serve.tls;
         let banner = banner("one development server", &settings);
         return Ok((settings, Some(banner)));
     };
-    let mut settings = member_of_several(serve, member)?;
-    settings.tls = serve.tls;
-    let name = format!("development server {member} of {}", serve.servers);
+    let servers = serve.servers;
+    if member == 0 || member > servers {
+        let message = format!("--member {member}: expected a number from 1 to {servers}");
+        return Err(config(message));
+    }
+    let settings = dev.settings(member);
+    let name = format!("development server {member} of {servers}");
     let banner = banner(&name, &settings);
     Ok((settings, (!serve.attached).then_some(banner)))
 }
@@ -151,12 +150,9 @@ fn invitation(said: &str) -> Result<Proof, Exit> {
     if let Some(file) = said.strip_prefix('@') {
         return Ok(Proof::TokenFile(file.into()));
     }
-    Invitation::parse(said)
-        .map(Proof::Invitation)
-        .ok_or_else(|| {
-            let what = "--invite: not an invitation: `tenure member invite` prints one, tnr_…_…";
-            Exit::new(Code::Usage, what)
-        })
+    let what = "--invite: not an invitation: `tenure member invite` prints one, tnr_…_…";
+    let invitation = Invitation::parse(said).map(Proof::Invitation);
+    invitation.ok_or_else(|| Exit::new(Code::Usage, what))
 }
 
 /// The next step for an operator who has founded a cluster.
@@ -165,12 +161,6 @@ fn founded(settings: &Settings) -> String {
     format!(
         "Tenure {version}: new cluster, TLS on. Next: tenure member invite --count 2 --root {data}\n"
     )
-}
-
-/// The data directory of development servers.
-pub(crate) fn dev_data(serve: &Serve) -> PathBuf {
-    let default = || PathBuf::from("./tenure-dev");
-    serve.data.clone().unwrap_or_else(default)
 }
 
 /// Runs one server until it ends. `patience` is how long its addresses may still be in use.
@@ -182,7 +172,7 @@ async fn one(
     patience: Duration,
 ) -> Result<Ended, Exit> {
     log::name(settings.member().node);
-    let mut stop = StopSignals::listen().map_err(|error| Exit::new(Code::System, error))?;
+    let mut stop = StopSignals::listen()?;
     let mut asked = std::pin::pin!(async {
         select! { biased;
             () = stop.asked() => {}
@@ -234,32 +224,27 @@ async fn start(settings: &Settings, patience: Duration) -> Result<Server, StartE
 }
 
 /// The parent process, which is at the other end of standard input.
+#[derive(Default)]
 struct Parent {
     /// The disk counters, once the disk is open.
-    counting: Arc<Mutex<Option<Counting>>>,
-    gone: Arc<Notify>,
+    counting: Mutex<Option<Counting>>,
+    gone: Notify,
 }
 
 impl Parent {
     /// Starts to read from the parent process.
-    fn attend() -> Self {
-        let (counting, gone) = (
-            Arc::<Mutex<Option<Counting>>>::default(),
-            Arc::new(Notify::new()),
-        );
-        let parent = Self {
-            counting: Arc::clone(&counting),
-            gone: Arc::clone(&gone),
-        };
+    fn attend() -> Arc<Self> {
+        let parent = Arc::<Self>::default();
+        let shared = Arc::clone(&parent);
         std::thread::spawn(move || {
             // The thread ends with the parent process, in whatever way that ends.
             for line in std::io::stdin().lines().map_while(Result::ok) {
-                let counting = counting.lock().ok().and_then(|counting| counting.clone());
+                let counting = shared.counting.lock().ok().and_then(|known| known.clone());
                 if let Some(counting) = counting.filter(|_| line == "counters") {
                     print(&counters(&counting));
                 }
             }
-            gone.notify_one();
+            shared.gone.notify_one();
         });
         parent
     }
@@ -346,45 +331,6 @@ const fn refused(refusal: HelloRefusal) -> Code {
     }
 }
 
-/// The settings of one of several development servers. The first one makes their token key.
-fn member_of_several(serve: &Serve, member: u16) -> Result<Settings, Exit> {
-    if member == 0 || member > serve.servers {
-        let servers = serve.servers;
-        let message = format!("--member {member}: expected a number from 1 to {servers}");
-        return Err(Exit::new(Code::Config, message));
-    }
-    let folder = dev_data(serve);
-    let (data, key) = (member_data(&folder, member), key_file(&folder));
-    let (port, servers) = (serve.port, serve.servers);
-    Ok(Settings::dev_member(
-        &data,
-        port,
-        member,
-        servers,
-        Some(&key),
-    ))
-}
-
-/// The data directory of one of several development servers.
-pub(crate) fn member_data(data: &Path, member: u16) -> PathBuf {
-    data.join(format!("server-{member}"))
-}
-
-fn key_file(data: &Path) -> PathBuf {
-    data.join("token.key")
-}
-
-/// Makes the token key that several development servers share, unless it exists.
-pub(crate) fn make_shared_key(data: &Path) -> Result<(), Exit> {
-    let system = |error| Exit::new(Code::System, format!("{}: {error}", data.display()));
-    std::fs::create_dir_all(data).map_err(system)?;
-    let path = key_file(data);
-    if !path.exists() {
-        key::make(&path).map_err(|error| Exit::new(Code::System, error))?;
-    }
-    Ok(())
-}
-
 /// Prints which server leads, for the parent process.
 async fn report(mut status: watch::Receiver<Status>) {
     loop {
@@ -441,8 +387,7 @@ pub(crate) fn endpoints(native: &[&String]) -> String {
     if native.iter().any(is_usual) && !way::is_elsewhere() {
         return String::new();
     }
-    let all: Vec<&str> = native.iter().map(|at| at.as_str()).collect();
-    let all = all.join(",");
+    let all = joined(native, ",");
     format!("For other commands:  export TENURE_ENDPOINTS={all}\n")
 }
 
@@ -455,11 +400,8 @@ pub(crate) fn curl(http: &str) -> String {
 /// Prints without buffering. The server keeps running if the reader is gone.
 pub(crate) fn print(text: &str) {
     let mut out = std::io::stdout().lock();
-    if out
-        .write_all(text.as_bytes())
-        .and_then(|()| out.flush())
-        .is_err()
-    {
+    let written = out.write_all(text.as_bytes()).and_then(|()| out.flush());
+    if written.is_err() {
         tracing::debug!("standard output is closed");
     }
 }

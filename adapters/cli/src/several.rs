@@ -3,27 +3,82 @@
 
 use crate::args::Serve;
 use crate::exit::{Code, Exit};
-use crate::serve::{IN_THE_WAY, curl, dev_data, endpoints, make_shared_key, print, with_root};
-use std::fmt::Write as _;
+use crate::serve::{IN_THE_WAY, curl, endpoints, print, with_root};
+use clap::ValueEnum as _;
 use std::io::{BufRead as _, BufReader};
 use std::net::TcpListener;
 use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::time::Duration;
 use tenure_core::time::HostTime;
 use tenure_rt::signal::StopSignals;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{block_on, clock, select};
-use tenure_server::Settings;
+use tenure_server::{Settings, key};
 
+/// The name of the file with the shared token key.
+const KEY_FILE: &str = "token.key";
 /// How long the servers may take to stop.
 const STOP_PATIENCE: Duration = Duration::from_secs(3);
 
-/// A report of a server, or the end of its process.
+/// Several development servers, with a common directory and token key.
+pub(crate) struct DevServers {
+    pub(crate) data: PathBuf,
+    /// The first port of the first server.
+    pub(crate) port: u16,
+    pub(crate) count: u16,
+    pub(crate) tls: bool,
+}
+
+impl DevServers {
+    pub(crate) fn of(serve: &Serve) -> Self {
+        Self {
+            data: serve.data.clone().unwrap_or_else(|| "./tenure-dev".into()),
+            port: serve.port,
+            count: serve.servers,
+            tls: serve.tls,
+        }
+    }
+
+    /// The settings of one of the servers, which are numbered from 1.
+    pub(crate) fn settings(&self, member: u16) -> Settings {
+        let data = self.data.join(format!("server-{member}"));
+        let key = self.data.join(KEY_FILE);
+        let mut settings = Settings::dev_member(&data, self.port, member, self.count, Some(&key));
+        settings.tls = self.tls;
+        settings
+    }
+
+    /// The command that runs one of the servers. It reports on standard output, and stops when
+    /// standard input ends.
+    pub(crate) fn command(&self, member: u16) -> Command {
+        let mut command = Command::new("/proc/self/exe");
+        command
+            .args(["serve", "--dev", "--attached"])
+            .args(["--servers", &self.count.to_string()])
+            .args(["--port", &self.port.to_string()])
+            .args(["--member", &member.to_string()])
+            .args(self.tls.then_some("--tls"));
+        command.arg("--data").arg(&self.data);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped());
+        command
+    }
+}
+
+/// Makes the token key that several development servers share, unless it exists.
+pub(crate) fn make_shared_key(data: &Path) -> Result<(), Exit> {
+    std::fs::create_dir_all(data).map_err(Exit::about(Code::System, data.display()))?;
+    let path = data.join(KEY_FILE);
+    if !path.exists() {
+        key::make(&path).map_err(Exit::system)?;
+    }
+    Ok(())
+}
+
+/// A server reports that it leads, or its process has ended.
 enum News {
     Leads(u16),
-    /// The server follows a leader, or looks for one.
-    Other,
     Gone(u16, Option<i32>),
 }
 
@@ -32,75 +87,51 @@ struct Started {
     pid: u32,
     /// Open as long as the server should run.
     stdin: Option<ChildStdin>,
-    alive: bool,
 }
 
 pub(crate) fn run(serve: &Serve) -> Result<(), Exit> {
-    look_for_others(serve)?;
-    make_shared_key(&dev_data(serve))?;
+    let dev = DevServers::of(serve);
+    look_for_others(&dev)?;
+    make_shared_key(&dev.data)?;
     let (tell, news) = mpsc::channel(64);
+    let format = serve.log_format.to_possible_value();
+    let format = format.expect("each format has a name");
+    let log_format = ["--log-format", format.get_name()];
     let mut servers = Vec::new();
-    for member in 1..=serve.servers {
-        let started = start(serve, member, &tell);
-        servers.push(started.map_err(|error| Exit::new(Code::System, error))?);
+    for member in 1..=dev.count {
+        let mut child = dev
+            .command(member)
+            .arg0("tenure")
+            .args(log_format)
+            .spawn()?;
+        let (pid, stdin) = (child.id(), child.stdin.take());
+        servers.push(Started { pid, stdin });
+        let tell = tell.clone();
+        std::thread::spawn(move || listen(member, child, &tell));
     }
     drop(tell);
-    print(&banner(serve, &servers));
-    let watched = block_on(watch(serve, &mut servers, news));
-    watched.map_err(|error| Exit::new(Code::System, error))?
+    print(&banner(&dev, &servers));
+    block_on(watch(&dev, &mut servers, news))?
 }
 
 /// Checks whether the ports are free. Otherwise each server would report it, after the banner.
-fn look_for_others(serve: &Serve) -> Result<(), Exit> {
-    for member in 1..=serve.servers {
-        let settings = settings(serve, member);
+fn look_for_others(dev: &DevServers) -> Result<(), Exit> {
+    for member in 1..=dev.count {
+        let settings = dev.settings(member);
         let own = settings.member();
         for address in [&own.http, &own.client, &own.peer] {
-            TcpListener::bind(address).map_err(|error| {
-                Exit::new(Code::System, format!("{address}: {error}; {IN_THE_WAY}"))
-            })?;
+            let in_use = |error| Exit::system(format!("{address}: {error}; {IN_THE_WAY}"));
+            TcpListener::bind(address).map_err(in_use)?;
         }
     }
     Ok(())
-}
-
-fn settings(serve: &Serve, member: u16) -> Settings {
-    Settings::dev_member(&dev_data(serve), serve.port, member, serve.servers, None)
-}
-
-fn start(serve: &Serve, member: u16, tell: &mpsc::Sender<News>) -> std::io::Result<Started> {
-    let mut child = Command::new("/proc/self/exe")
-        .arg0("tenure")
-        .args(["serve", "--dev", "--attached"])
-        .args(["--servers", &serve.servers.to_string()])
-        .args(["--port", &serve.port.to_string()])
-        .args(["--member", &member.to_string()])
-        .args(["--log-format", serve.log_format.name()])
-        .args(serve.tls.then_some("--tls"))
-        .arg("--data")
-        .arg(dev_data(serve))
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()?;
-    let (pid, stdin) = (child.id(), child.stdin.take());
-    let tell = tell.clone();
-    std::thread::spawn(move || listen(member, child, &tell));
-    Ok(Started {
-        pid,
-        stdin,
-        alive: true,
-    })
 }
 
 /// Passes on the reports of a server until its process ends.
 fn listen(member: u16, mut child: Child, tell: &mpsc::Sender<News>) {
     if let Some(stdout) = child.stdout.take() {
         for line in BufReader::new(stdout).lines().map_while(Result::ok) {
-            let news = match line.as_str() {
-                "leads" => News::Leads(member),
-                _ => News::Other,
-            };
-            if tell.blocking_send(news).is_err() {
+            if line == "leads" && tell.blocking_send(News::Leads(member)).is_err() {
                 break;
             }
         }
@@ -111,12 +142,12 @@ fn listen(member: u16, mut child: Child, tell: &mpsc::Sender<News>) {
 }
 
 async fn watch(
-    serve: &Serve,
+    dev: &DevServers,
     servers: &mut [Started],
     mut news: mpsc::Receiver<News>,
 ) -> Result<(), Exit> {
     let (mut leader, mut lost_at) = (None, None);
-    let mut stop = StopSignals::listen().map_err(|error| Exit::new(Code::System, error))?;
+    let mut stop = StopSignals::listen()?;
     loop {
         let told = select! { biased;
             told = news.recv() => told,
@@ -127,23 +158,20 @@ async fn watch(
         };
         match told {
             Some(News::Leads(member)) if leader != Some(member) => {
-                print(&leads(serve, member, servers, lost_at.take()));
+                print(&leads(dev, member, servers, lost_at.take()));
                 leader = Some(member);
             }
-            Some(News::Leads(_) | News::Other) => {}
+            Some(News::Leads(_)) => {}
             Some(News::Gone(member, code)) => {
-                let server = &mut servers[usize::from(member) - 1];
-                server.alive = false;
                 if leader.is_none() && code.is_some_and(|code| code != 0) {
                     // The server did not start, and has printed why.
                     stop_all(servers, &mut news).await;
-                    let message = format!("server {member} did not start");
-                    return Err(Exit::new(Code::System, message));
+                    return Err(Exit::system(format!("server {member} did not start")));
                 }
                 if leader == Some(member) {
                     lost_at = Some(clock::now());
                 }
-                print(&gone(serve, member, server.pid));
+                print(&gone(dev, member, servers[usize::from(member) - 1].pid));
             }
             None => return Ok(()),
         }
@@ -152,74 +180,51 @@ async fn watch(
 
 /// Asks all servers to stop, and waits for them.
 async fn stop_all(servers: &mut [Started], news: &mut mpsc::Receiver<News>) {
-    for server in &mut *servers {
+    for server in servers {
         server.stdin = None;
     }
-    let all = async {
-        while servers.iter().any(|server| server.alive) {
-            match news.recv().await {
-                Some(News::Gone(member, _)) => servers[usize::from(member) - 1].alive = false,
-                Some(News::Leads(_) | News::Other) => {}
-                None => return,
-            }
-        }
-    };
+    // The channel closes when the last process has ended.
+    let all = async { while news.recv().await.is_some() {} };
     if clock::timeout(STOP_PATIENCE, all).await.is_none() {
         tracing::warn!("some servers did not stop in time");
     }
 }
 
-fn banner(serve: &Serve, servers: &[Started]) -> String {
-    let folder = dev_data(serve);
-    let (version, data) = (env!("CARGO_PKG_VERSION"), folder.display());
-    let count = serve.servers;
-    let tls = if serve.tls { "with TLS" } else { "no TLS" };
+fn banner(dev: &DevServers, servers: &[Started]) -> String {
+    let (version, count, data) = (env!("CARGO_PKG_VERSION"), dev.count, dev.data.display());
+    let tls = if dev.tls { "with TLS" } else { "no TLS" };
     let mut text = format!(
         "Tenure {version}, {count} development servers. Loopback only, {tls}. Data: {data}\n"
     );
-    for (member, server) in (1..).zip(servers) {
-        let (pid, settings) = (server.pid, settings(serve, member));
-        let (http, native) = (&settings.member().http, &settings.member().client);
-        writeln!(
-            text,
-            "  server {member}   pid {pid}   http {http}   native {native}"
-        )
-        .expect("writing to a string does not fail");
+    let all: Vec<Settings> = (1..=count).map(|member| dev.settings(member)).collect();
+    for (one, Started { pid, .. }) in all.iter().map(Settings::member).zip(servers) {
+        let (member, http, native) = (one.node.get(), &one.http, &one.client);
+        text += &format!("  server {member}   pid {pid}   http {http}   native {native}\n");
     }
-    let all: Vec<Settings> = (1..=count).map(|member| settings(serve, member)).collect();
     let native: Vec<&String> = all.iter().map(|one| &one.member().client).collect();
-    if serve.tls {
-        return text + &with_root(&folder) + &endpoints(&native);
+    if dev.tls {
+        return text + &with_root(&dev.data) + &endpoints(&native);
     }
-    let first = settings(serve, 1);
-    let http = &first.member().http;
-    writeln!(text, "  dashboard http://{http}/ui").expect("writing to a string does not fail");
-    text + &curl(http) + &endpoints(&native)
+    let http = &all[0].member().http;
+    text + &format!("  dashboard http://{http}/ui\n") + &curl(http) + &endpoints(&native)
 }
 
-fn leads(serve: &Serve, member: u16, servers: &[Started], lost_at: Option<HostTime>) -> String {
+fn leads(dev: &DevServers, member: u16, servers: &[Started], lost_at: Option<HostTime>) -> String {
     let pid = servers[usize::from(member) - 1].pid;
-    lost_at.map_or_else(
-        || {
-            format!(
-                "Server {member} (pid {pid}) leads. To see a failover, kill it:  kill -9 {pid}\n"
-            )
-        },
-        |lost_at| {
-            let after = clock::now().since(lost_at).as_secs_f64();
-            let settings = settings(serve, member);
-            let http = &settings.member().http;
-            format!(
-                "Server {member} (pid {pid}) leads, {after:.2} s after the last leader ended.   \
-                 http {http}   dashboard http://{http}/ui\n"
-            )
-        },
+    let leads = format!("Server {member} (pid {pid}) leads");
+    let Some(lost_at) = lost_at else {
+        return format!("{leads}. To see a failover, kill it:  kill -9 {pid}\n");
+    };
+    let after = clock::now().since(lost_at).as_secs_f64();
+    let settings = dev.settings(member);
+    let http = &settings.member().http;
+    format!(
+        "{leads}, {after:.2} s after the last leader ended.   http {http}   dashboard http://{http}/ui\n"
     )
 }
 
-fn gone(serve: &Serve, member: u16, pid: u32) -> String {
-    let folder = dev_data(serve);
-    let (servers, port, data) = (serve.servers, serve.port, folder.display());
+fn gone(dev: &DevServers, member: u16, pid: u32) -> String {
+    let (servers, port, data) = (dev.count, dev.port, dev.data.display());
     format!(
         "Server {member} (pid {pid}) has ended. Restart it:  tenure serve --dev \
          --servers {servers} --port {port} --data {data} --member {member}\n"

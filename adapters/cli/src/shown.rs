@@ -1,9 +1,8 @@
 //! Formats the state of a lock: as text, as a row of a table, and as JSON.
 
-use crate::print::{hex, mode, ordinal, shared, text, time};
-use serde_json::json;
+use crate::print::{age, hex, joined, mode, ordinal, shared, text, time};
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 use tenure_client::{
     Blocker, CardView, Fence, HolderView, Key, LockView, Mode, SessionId, Version, WaiterView,
 };
@@ -25,7 +24,7 @@ pub(crate) fn lines(view: &LockView) -> Vec<String> {
         lines.extend(others(&holder.others));
     }
     if view.holders.len() >= HOLDERS_SHOWN_MAX {
-        lines.push(format!("  {}", only_some(HOLDERS_SHOWN_MAX)));
+        lines.push(only_some(HOLDERS_SHOWN_MAX));
     }
     lines.extend(view.delays.iter().map(|lost| {
         let (who, left) = (text(&lost.holder), time(lost.delay_ms.unwrap_or_default()));
@@ -42,15 +41,14 @@ pub(crate) fn lines(view: &LockView) -> Vec<String> {
 
 /// The other locks of the same claim, which end with this one.
 pub(crate) fn others(others: &[Key]) -> Option<String> {
-    let names: Vec<String> = others.iter().map(ToString::to_string).collect();
-    let names = names.join(", ");
+    let names = joined(others, ", ");
     (!others.is_empty())
         .then(|| format!("  with      {names}: one claim, whose locks end together"))
 }
 
-/// The note that a list is incomplete.
+/// The line that says that a list is incomplete.
 pub(crate) fn only_some(shown: usize) -> String {
-    format!("and perhaps more: only {shown} are shown")
+    format!("  and perhaps more: only {shown} are shown")
 }
 
 fn count(holders: &[HolderView]) -> String {
@@ -71,7 +69,7 @@ fn taken(view: &LockView) -> String {
         return format!("{taken} of {capacity}");
     }
     let modes: BTreeSet<&str> = view.holders.iter().map(|held| held.mode.name()).collect();
-    modes.into_iter().collect::<Vec<_>>().join("+")
+    joined(modes, "+")
 }
 
 /// One of several holders is shown with its fence.
@@ -106,22 +104,16 @@ fn waiter_line((place, waiter): (u64, &WaiterView)) -> String {
 
 /// The value, labels and taints of a lock, and its gate.
 fn card_lines(card: &CardView) -> impl Iterator<Item = String> {
-    let is_written = card.version > Version::default();
-    let gate = (card.gate > Fence::default()).then(|| format!("  gate      fence {}", card.gate));
-    is_written.then(|| card_line(card)).into_iter().chain(gate)
-}
-
-fn card_line(card: &CardView) -> String {
-    let mut row = format!("  written   {}", text(&card.value))
-        .trim_end()
-        .to_owned();
+    let written = format!("  written   {}", text(&card.value));
+    let mut written = written.trim_end().to_owned();
     for (name, tags) in [("labels", &card.labels), ("taints", &card.taints)] {
         if !tags.is_empty() {
-            write!(row, "   {name} {}", text(tags.to_string().as_bytes()))
-                .expect("writing to a string does not fail");
+            written += &format!("   {name} {}", text(tags.to_string()));
         }
     }
-    row
+    let written = (card.version > Version::default()).then_some(written);
+    let gate = (card.gate > Fence::default()).then(|| format!("  gate      fence {}", card.gate));
+    written.into_iter().chain(gate)
 }
 
 /// A row of `ls`.
@@ -136,13 +128,12 @@ pub(crate) fn row(view: &LockView) -> [String; 5] {
         ([], None) if view.waiting > 0 => ("reserved".to_owned(), None, String::new()),
         ([], None) => ("free".to_owned(), None, String::new()),
     };
-    let left = left.map_or_else(|| "-".to_owned(), time);
     let (name, waiting) = (view.key.to_string(), view.waiting.to_string());
-    [name, held, left, waiting, who]
+    [name, held, age(left), waiting, who]
 }
 
 /// The output of `show -o json` and `ls -o json`.
-pub(crate) fn json(view: &LockView) -> String {
+pub(crate) fn json(view: &LockView) -> Value {
     let holder = |holder: &HolderView| {
         let value = json!({
             "holder": text(&holder.holder),
@@ -194,7 +185,6 @@ pub(crate) fn json(view: &LockView) -> String {
         "written": written.map(card),
         "gate": gate.filter(|gate| *gate > 0),
     })
-    .to_string()
 }
 
 #[cfg(test)]

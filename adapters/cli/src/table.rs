@@ -1,7 +1,7 @@
 //! Tables with aligned columns, cut at the width of the terminal.
 
 use crate::exit::Exit;
-use crate::print::line;
+use crate::print::{joined, lines};
 use crossterm::style::Stylize as _;
 use rustix::termios::tcgetwinsize;
 use std::io::IsTerminal as _;
@@ -36,11 +36,8 @@ impl<const N: usize> Table<N> {
     }
 
     /// Prints a page. The header comes before the first page, even if that is empty.
-    pub(crate) fn page(&mut self, rows: &[[String; N]]) -> Result<(), Exit> {
-        for text in self.rows(rows) {
-            line(&text)?;
-        }
-        Ok(())
+    pub(crate) fn page(&mut self, rows: impl IntoIterator<Item = [String; N]>) -> Result<(), Exit> {
+        lines(self.rows(&Vec::from_iter(rows)))
     }
 
     pub(crate) fn rows(&mut self, rows: &[[String; N]]) -> Vec<String> {
@@ -61,7 +58,7 @@ impl<const N: usize> Table<N> {
             Some(_) => padded(&cut(cell, *width), *width),
             None => padded(cell, *width),
         });
-        let text = cells.collect::<Vec<_>>().join("  ");
+        let text = joined(cells, "  ");
         let text = text.trim_end();
         self.ends_at
             .map_or_else(|| text.to_owned(), |width| cut(text, width))

@@ -4,8 +4,8 @@
 use crate::args::{Service, path};
 use crate::cluster::{Servers, Status};
 use crate::exit::{Code, Exit};
-use crate::print;
-use crate::web::{self, Ask};
+use crate::print::{self, list};
+use crate::web;
 use clap::Args;
 use serde_json::Value;
 use std::path::PathBuf;
@@ -96,15 +96,12 @@ async fn are_ready(step: Step, name: &str, service: &Service) -> Result<(), Exit
         let why = format!("server {} can't be asked ({why})", server.id);
         return Err(refused(why));
     }
-    let mut wrong = servers
-        .up()
-        .filter_map(|(id, status)| needs(step, name, id, status));
-    if let Some(why) = wrong.next() {
+    let needs = |(id, status)| needs(step, name, id, status);
+    if let Some(why) = servers.up().find_map(needs) {
         return Err(refused(why));
     }
     if step == Step::Drop {
-        let users = web::ask(service, &Ask::get("/v1/users")).await;
-        let users = users.map_err(unasked)?;
+        let users = web::get(service, "/v1/users").await.map_err(unasked)?;
         let users = old_users(&users);
         if !users.is_empty() {
             let why = format!("these users need new API keys: {}", users.join(", "));
@@ -136,9 +133,9 @@ fn needs(step: Step, name: &str, id: u64, status: &Status) -> Option<String> {
 
 /// The users who have API keys, but none that names the new authority.
 fn old_users(users: &Value) -> Vec<&str> {
-    let users = users["users"].as_array().into_iter().flatten();
+    let users = list(&users["users"]).iter();
     let users = users.filter(|user| {
-        let keys = user["api_keys"].as_array().into_iter().flatten();
+        let keys = list(&user["api_keys"]).iter();
         let mut valid = keys.filter(|key| key["remaining_ms"] != 0).peekable();
         valid.peek().is_some() && valid.all(|key| key["old"] == true)
     });

@@ -4,13 +4,13 @@
 use crate::args::Service;
 use crate::cluster::Servers;
 use crate::exit::{Code, Exit};
-use crate::print::line;
-use crate::web::{self, Ask};
+use crate::print::{self, list};
+use crate::web;
 use clap::Args;
 use picture::{Contended, Picture, Seen};
 use screen::{Event, Screen};
 use std::io::{self, IsTerminal as _};
-use std::pin::Pin;
+use std::pin::pin;
 use std::time::Duration;
 use tenure_core::limits::PAGE_MAX;
 use tenure_rt::signal::StopSignals;
@@ -51,7 +51,7 @@ pub(crate) async fn top(top: &Top) -> Result<(), Exit> {
         return once(looker).await;
     }
     let watched = watch(looker).await;
-    watched.map_err(|error| Exit::new(Code::System, format!("the terminal: {error}")))
+    watched.map_err(Exit::about(Code::System, "the terminal"))
 }
 
 async fn once(mut looker: Looker) -> Result<(), Exit> {
@@ -64,8 +64,7 @@ async fn once(mut looker: Looker) -> Result<(), Exit> {
     if let Some(problem) = picture.problem.take() {
         return Err(problem);
     }
-    let lines = picture.lines(width, lines.into());
-    lines.iter().try_for_each(|text| line(text))
+    print::lines(picture.lines(width, lines.into()))
 }
 
 /// Updates the screen after news, a key, or a change of its size.
@@ -73,7 +72,7 @@ async fn watch(looker: Looker) -> io::Result<()> {
     let mut stop = StopSignals::listen()?;
     let mut screen = Screen::open()?;
     let mut picture = Picture::default();
-    let mut looking = look_after(Duration::ZERO, looker);
+    let mut looking = pin!(look_after(Duration::ZERO, looker));
     loop {
         let (width, height) = screen::size();
         let mut lines = picture.lines(Some(width), height.saturating_sub(1).into());
@@ -89,20 +88,16 @@ async fn watch(looker: Looker) -> io::Result<()> {
             },
             (looker, seen) = &mut looking => {
                 picture.take(seen);
-                looking = look_after(EVERY, looker);
+                looking.set(look_after(EVERY, looker));
             }
         }
     }
 }
 
-type Looking = Pin<Box<dyn Future<Output = (Looker, Result<Seen, Exit>)>>>;
-
-fn look_after(pause: Duration, mut looker: Looker) -> Looking {
-    Box::pin(async move {
-        clock::sleep(pause).await;
-        let seen = looker.look(screen::size().1).await;
-        (looker, seen)
-    })
+async fn look_after(pause: Duration, mut looker: Looker) -> (Looker, Result<Seen, Exit>) {
+    clock::sleep(pause).await;
+    let seen = looker.look(screen::size().1).await;
+    (looker, seen)
 }
 
 /// Reads the state from the servers.
@@ -124,13 +119,8 @@ impl Looker {
         let stale = servers.leader().is_none();
         let locks = &self.locks;
         let query = format!("{locks}?sort=waiting%28%29&limit={limit}&stale={stale}");
-        let page = web::ask_first(
-            &self.addresses,
-            clock::now().plus(PATIENCE),
-            &Ask::get(&query),
-        )
-        .await?;
-        let locks = page["locks"].as_array().into_iter().flatten();
+        let page = web::get_at(&self.addresses, PATIENCE, &query).await?;
+        let locks = list(&page["locks"]).iter();
         Ok(Seen {
             locks: locks.map(Contended::of).collect(),
             servers,

@@ -1,15 +1,15 @@
 //! `user`: manages users, their API keys and their rights.
 
-use crate::args::{Output, Print, Service, duration};
-use crate::config::{ask, print_change, text};
+use crate::args::{Service, View, duration};
+use crate::config::{ask, print_change, read, text};
 use crate::exit::{Code, Exit};
-use crate::print::{self, age, word};
+use crate::print::{self, age, joined, list, word};
 use crate::table::Table;
-use crate::web::{self, escaped};
+use crate::web::escaped;
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use std::fs::{self, OpenOptions};
-use std::io::{self, Write as _};
+use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -18,28 +18,17 @@ pub(crate) use explain::explain;
 
 mod explain;
 
-/// What `user` does.
-#[derive(Debug, Args)]
+/// The subcommands of `user`.
+#[derive(Debug, Subcommand)]
 #[command(after_help = "\
 Example, a CI job that may lock deploy/* and nothing else:
   tenure user add ci --allow 'lock deploy/*'
 Rights: 'read LOCKS', 'lock LOCKS', 'force LOCKS' or admin. They count in the zone of --zone; '*' means all zones.
 Example, at most 100 locks that the user holds or waits for. To change the limit, allow the right again:
   tenure user allow ci 'lock deploy/*' --max-locks 100")]
-pub(crate) struct User {
-    #[command(subcommand)]
-    verb: UserVerb,
-}
-
-#[derive(Debug, Subcommand)]
-enum UserVerb {
+pub(crate) enum UserVerb {
     /// List the users and their rights.
-    Ls {
-        #[command(flatten)]
-        service: Service,
-        #[command(flatten)]
-        print: Print,
-    },
+    Ls(View),
     /// Add a user, and print the API key. It cannot be shown again.
     Add {
         /// Name of the user.
@@ -94,7 +83,7 @@ enum UserVerb {
 
 /// The options of a new API key.
 #[derive(Debug, Args)]
-struct NewKey {
+pub(crate) struct NewKey {
     /// Lifetime of the API key. Default: a year.
     #[arg(long, value_name = "TIME", value_parser = duration)]
     ttl: Option<Duration>,
@@ -105,7 +94,7 @@ struct NewKey {
 
 /// A right of a user.
 #[derive(Debug, Args)]
-struct Given {
+pub(crate) struct Given {
     /// Name of the user, or a prefix and `*` for all users whose names begin so. `dfs+*` means dfs, and each user on whose behalf it acts.
     #[arg(value_name = "USER")]
     name: String,
@@ -116,15 +105,9 @@ struct Given {
     service: Service,
 }
 
-pub(crate) async fn user(user: &User) -> Result<(), Exit> {
-    match &user.verb {
-        UserVerb::Ls { service, print } => {
-            let users = web::read_config(service, "/v1/users").await?;
-            match print.output {
-                Output::Json => print::line(&users.to_string()),
-                Output::Table => show(&users),
-            }
-        }
+pub(crate) async fn user(verb: &UserVerb) -> Result<(), Exit> {
+    match verb {
+        UserVerb::Ls(view) => read(view, "/v1/users", show).await,
         UserVerb::Add {
             name,
             allow,
@@ -132,11 +115,7 @@ pub(crate) async fn user(user: &User) -> Result<(), Exit> {
             key,
             service,
         } => {
-            let allow = if *admin {
-                Some("admin")
-            } else {
-                allow.as_deref()
-            };
+            let allow = admin.then_some("admin").or(allow.as_deref());
             let mut form = vec![("user", name.as_str())];
             form.extend(allow.into_iter().flat_map(|right| given(right, service)));
             new_key("/v1/users", form, key, service).await
@@ -152,8 +131,7 @@ pub(crate) async fn user(user: &User) -> Result<(), Exit> {
             new_key(&path, form.into_iter().collect(), key, service).await
         }
         UserVerb::Rm { name, service } => {
-            let changed = ask("DELETE", &address(name), Vec::new(), None, service).await?;
-            print_change(&changed)
+            print_change(&ask("DELETE", &address(name), Vec::new(), None, service).await?)
         }
         UserVerb::Allow {
             given,
@@ -180,13 +158,10 @@ fn given<'a>(right: &'a str, service: &'a Service) -> Vec<(&'static str, &'a str
 async fn change(of: &Given, verb: &str, limits: &[(&str, &Option<String>)]) -> Result<(), Exit> {
     let path = format!("{}:{verb}", address(&of.name));
     let mut form = given(&of.right, &of.service);
-    form.extend(
-        limits
-            .iter()
-            .filter_map(|(name, limit)| Some((*name, limit.as_deref()?))),
-    );
-    let changed = ask("POST", &path, form, None, &of.service).await?;
-    print_change(&changed)
+    for (name, limit) in limits {
+        form.extend(limit.as_deref().map(|limit| (*name, limit)));
+    }
+    print_change(&ask("POST", &path, form, None, &of.service).await?)
 }
 
 async fn new_key(
@@ -221,13 +196,13 @@ async fn save_certificate(
     path: &Path,
     added: impl Future<Output = Result<Value, Exit>>,
 ) -> Result<Value, Exit> {
-    let system = |error: io::Error| Exit::new(Code::System, format!("{}: {error}", path.display()));
+    let system = Exit::about(Code::System, path.display());
     let mut options = OpenOptions::new();
     let file = options.write(true).create_new(true).mode(0o600).open(path);
-    let mut file = file.map_err(system)?;
+    let mut file = file.map_err(&system)?;
     let saved = added.await.and_then(|added| {
         let written = file.write_all(text(&added["certificate"]).as_bytes());
-        written.and_then(|()| file.sync_all()).map_err(system)?;
+        written.and_then(|()| file.sync_all()).map_err(&system)?;
         Ok(added)
     });
     saved.inspect_err(|_| drop(fs::remove_file(path)))
@@ -235,27 +210,20 @@ async fn save_certificate(
 
 fn show(users: &Value) -> Result<(), Exit> {
     if users["rights"] != "on" {
-        print::line(&format!(
-            "rights {}: every request is allowed",
-            word(&users["rights"])
-        ))?;
+        let rights = word(&users["rights"]);
+        print::line(format!("rights {rights}: every request is allowed"))?;
     }
-    let rows = users["users"].as_array().into_iter().flatten();
-    let rows: Vec<_> = rows
-        .map(|user| {
-            let rights = user["rights"].as_array().into_iter().flatten();
-            let rights: Vec<String> = rights.map(right).collect();
-            let keys = user["api_keys"].as_array().into_iter().flatten();
-            let keys: Vec<String> = keys.map(api_key).collect();
-            [word(&user["user"]), rights.join(", "), keys.join(", ")]
-        })
-        .collect();
-    Table::new(["USER", "RIGHTS", "KEYS END IN"]).page(&rows)
+    let rows = list(&users["users"]).iter().map(|user| {
+        let rights = joined(list(&user["rights"]).iter().map(right), ", ");
+        let keys = joined(list(&user["api_keys"]).iter().map(api_key), ", ");
+        [word(&user["user"]), rights, keys]
+    });
+    Table::new(["USER", "RIGHTS", "KEYS END IN"]).page(rows)
 }
 
 fn api_key(key: &Value) -> String {
     let old = if key["old"] == true { " (old)" } else { "" };
-    format!("{}{old}", age(&key["remaining_ms"]))
+    format!("{}{old}", age(key["remaining_ms"].as_u64()))
 }
 
 fn right(right: &Value) -> String {
@@ -268,11 +236,9 @@ fn right(right: &Value) -> String {
     };
     let limits = [("max_locks", " locks"), ("rate", "/s")].into_iter();
     let limits = limits.filter_map(|(name, unit)| Some(format!("{}{unit}", right[name].as_u64()?)));
-    let limits: Vec<String> = limits.collect();
-    if limits.is_empty() {
-        named
-    } else {
-        format!("{named} (at most {})", limits.join(", "))
+    match joined(limits, ", ").as_str() {
+        "" => named,
+        limits => format!("{named} (at most {limits})"),
     }
 }
 

@@ -29,36 +29,26 @@ const REFUSALS: Duration = Duration::from_secs(1);
 
 /// A client of the service.
 pub(crate) fn service(service: &Service) -> Result<Client, Exit> {
-    keyed(service, None)
-}
-
-/// A client of the service. Its tokens are bound to `key`, if there is one.
-pub(crate) fn keyed(service: &Service, key: Option<&PrivateKey>) -> Result<Client, Exit> {
-    let options = options(service, key);
-    Client::connect(options).map_err(|error| refused(&error))
+    Ok(Client::connect(options(service, None))?)
 }
 
 /// The variable with the W3C trace context of a process, as in the HTTP header of this name.
 pub(crate) const TRACEPARENT: &str = "TRACEPARENT";
 
+/// The options of a client of the service. Its tokens are bound to `key`, if there is one.
 pub(crate) fn options(service: &Service, key: Option<&PrivateKey>) -> Options {
+    // The trace of the process that started this one, if it passed one on.
+    let said = std::env::var(TRACEPARENT).unwrap_or_default();
     let options = Options::new(service.endpoints())
         .patience(service.patience())
         .refusals(service.patience.unwrap_or(REFUSALS))
         .zone(service.zone.clone())
-        .trace(trace());
+        .trace(TraceId::of_traceparent(&said).unwrap_or_default());
     let options = way::of_client(options);
     match key {
         Some(key) => options.key(key.clone()),
         None => options,
     }
-}
-
-/// The trace of the process that started this one, if it passed one on.
-fn trace() -> TraceId {
-    let said = std::env::var(TRACEPARENT).ok();
-    let trace = said.and_then(|said| TraceId::of_traceparent(&said));
-    trace.unwrap_or_default()
 }
 
 /// Waits for an answer. Prints a notice on a terminal if it does not come soon.
@@ -79,18 +69,17 @@ pub(crate) fn claim(client: &Client, claim: &Claim, holder: String) -> LockReque
     let mode = claim.share.mode().unwrap_or(Mode::Exclusive);
     let mut names = claim.names.iter().cloned();
     let first = names.next().expect("the parser requires a name");
-    let request = client.lock_key(first).mode(mode).holder(&holder);
-    let request = names.fold(request, |request, key| request.and_key(key, mode));
-    let own = claim.and.iter().cloned();
-    let request = own.fold(request, |request, part| {
-        request.and_key(part.key, part.mode)
-    });
-    let instead = claim.or.iter().cloned();
-    let request = instead.fold(request, LockRequest::or_key);
-    let request = match claim.overlap {
-        true => request.overlapping(),
-        false => request,
-    };
+    let mut request = client.lock_key(first).mode(mode).holder(&holder);
+    for key in names {
+        request = request.and_key(key, mode);
+    }
+    for part in &claim.and {
+        request = request.and_key(part.key.clone(), part.mode);
+    }
+    request = claim.or.iter().cloned().fold(request, LockRequest::or_key);
+    if claim.overlap {
+        request = request.overlapping();
+    }
     let request = request.lock_delay(claim.lock_delay);
     let request = request.priority(claim.priority);
     let request = match (claim.ttl, claim.expires) {
@@ -125,13 +114,12 @@ pub(crate) fn who() -> String {
 }
 
 pub(crate) async fn acquire(acquire: &Acquire) -> Result<(), Exit> {
-    let client = keyed(&acquire.service, acquire.claim.key.as_ref())?;
+    let client = Client::connect(options(&acquire.view.service, acquire.claim.key.as_ref()))?;
     let request = claim(&client, &acquire.claim, holder::parent()).no_renewal();
     let guard = request.wait(acquire.wait).acquire().await;
-    let guard = guard.map_err(|error| not_acquired(&error))?;
-    let guard = proclaim(guard, &acquire.claim).await?;
+    let guard = proclaim(guard.map_err(|error| not_acquired(&error))?, &acquire.claim).await?;
     let grant = guard.grant().clone();
-    print::grant(&grant, &guard.leave().text(), acquire.print.output)
+    print::grant(&grant, &guard.leave().text(), acquire.view.output)
 }
 
 pub(crate) async fn explain(words: &Explain) -> Result<(), Exit> {
@@ -139,17 +127,14 @@ pub(crate) async fn explain(words: &Explain) -> Result<(), Exit> {
     if let Some(name) = &words.user {
         return user::explain(name, asked).await;
     }
-    let client = service(&asked.service)?;
+    let client = service(&asked.view.service)?;
     let request = claim(&client, &asked.claim, holder::parent()).wait(asked.wait);
-    let seen = request.explain().await.map_err(|error| refused(&error))?;
-    print::explained(&seen.value, asked.print.output)
+    print::explained(&request.explain().await?.value, asked.view.output)
 }
 
 /// Prints what a request would result in.
 pub(crate) async fn explained(client: &Client, ask: Ask, output: Output) -> Result<(), Exit> {
-    let seen = client.explain(ask).await;
-    let seen = seen.map_err(|error| refused(&error))?;
-    print::explained(&seen.value, output)
+    print::explained(&client.explain(ask).await?.value, output)
 }
 
 /// A client, and the proof of a grant for it.
@@ -158,7 +143,7 @@ pub(crate) fn proved(grant: &Proved, service: &Service) -> Result<(Client, Proof
         let why = "the token is bound to a key: add --key FILE";
         return Err(Exit::new(Code::Usage, why));
     }
-    let client = keyed(service, grant.key.as_ref())?;
+    let client = Client::connect(options(service, grant.key.as_ref()))?;
     let proof = Proof::by_text(grant.name.clone(), grant.token);
     Ok((client, proof))
 }
@@ -175,12 +160,11 @@ pub(crate) async fn release(release: &Release) -> Result<(), Exit> {
     }
     if let Some(to) = to {
         let handed = client.transfer(proof, to).await;
-        handed.map_err(|error| with_holders(refused(&error).code, &error))?;
+        handed.map_err(|error| with_holders(&error))?;
         return print::line("Transferred.");
     }
     let (key, fence) = (proof.key.clone(), proof.fence);
-    let already = client.release(proof).await;
-    if !already.map_err(|error| refused(&error))? {
+    if !client.release(proof).await? {
         return print::line("Released.");
     }
     match ended::how(&client, key, fence).await {
@@ -193,25 +177,24 @@ pub(crate) async fn release(release: &Release) -> Result<(), Exit> {
 }
 
 pub(crate) async fn show(show: &Show) -> Result<(), Exit> {
-    let client = service(&show.service)?;
+    let client = service(&show.view.service)?;
     let key = show.name.clone();
     let seen = match show.freshness.stale {
-        true => answered(client.inspect_stale(key)).await,
-        false => answered(client.inspect(key)).await,
+        true => answered(client.inspect_stale(key)).await?,
+        false => answered(client.inspect(key)).await?,
     };
-    let seen = seen.map_err(|error| refused(&error))?;
     print::warn_if_stale(&seen);
-    print::lock(&seen.value, show.print.output)
+    match show.view.output {
+        Output::Json => print::line(shown::json(&seen.value)),
+        Output::Table => print::lines(shown::lines(&seen.value)),
+    }
 }
 
 pub(crate) async fn ls(ls: &Ls) -> Result<(), Exit> {
-    let client = service(&ls.service)?;
+    let client = service(&ls.view.service)?;
     let mut table = Table::new(["LOCK", "MODE", "LEFT", "WAITING", "HOLDER"]);
     let mut listing = Listing {
-        prefix: match ls.prefix.as_deref() {
-            None => Bytes::new(),
-            Some(prefix) => path_prefix(prefix),
-        },
+        prefix: ls.prefix.as_deref().map_or_else(Bytes::new, path_prefix),
         labels: ls.labels.clone(),
         tolerates: ls.tolerates.clone(),
         selector: ls.selector.clone(),
@@ -221,23 +204,16 @@ pub(crate) async fn ls(ls: &Ls) -> Result<(), Exit> {
     };
     loop {
         let seen = match ls.freshness.stale {
-            true => answered(client.list_stale(listing.clone())).await,
-            false => answered(client.list(listing.clone())).await,
+            true => answered(client.list_stale(listing.clone())).await?,
+            false => answered(client.list(listing.clone())).await?,
         };
-        let seen = seen.map_err(|error| refused(&error))?;
         if listing.after.is_none() {
             print::warn_if_stale(&seen);
         }
         let page = seen.value;
-        match ls.print.output {
-            Output::Table => {
-                let rows: Vec<_> = page.locks.iter().map(shown::row).collect();
-                table.page(&rows)?;
-            }
-            Output::Json => page
-                .locks
-                .iter()
-                .try_for_each(|lock| print::line(&shown::json(lock)))?,
+        match ls.view.output {
+            Output::Table => table.page(page.locks.iter().map(shown::row))?,
+            Output::Json => print::lines(page.locks.iter().map(shown::json))?,
         }
         match page.locks.last() {
             Some(last) if page.more => listing.go_on_behind(last.key.clone(), last.waiting),
@@ -248,43 +224,41 @@ pub(crate) async fn ls(ls: &Ls) -> Result<(), Exit> {
 
 /// The error for a lock that was not acquired, with its holders.
 pub(crate) fn not_acquired(error: &Error) -> Exit {
-    let code = match refused(error).code {
-        _ if error.is(codes::WAIT_TIMEOUT) => Code::WaitTimeout,
-        Code::Refused => Code::NotAcquired,
-        code => code,
-    };
-    with_holders(code, error)
+    let mut exit = with_holders(error);
+    if error.is(codes::WAIT_TIMEOUT) {
+        exit.code = Code::WaitTimeout;
+    } else if exit.code == Code::Refused {
+        exit.code = Code::NotAcquired;
+    }
+    exit
 }
 
 /// The error for a refused request, with the holders of the lock.
-pub(crate) fn with_holders(code: Code, error: &Error) -> Exit {
+pub(crate) fn with_holders(error: &Error) -> Exit {
     let by = error.rejection().map(|no| no.by.as_slice());
-    let message = format!("{error}{}", holders(by.unwrap_or_default()));
-    Exit {
-        code,
-        message,
-        has_reason: error.rejection().is_some(),
-    }
+    let mut exit = refused(error);
+    exit.message = format!("{error}{}", holders(by.unwrap_or_default()));
+    exit
 }
 
 /// The end of a message that lists the holders.
 pub(crate) fn holders(by: &[Blocker]) -> String {
     let each = by.iter().map(|by| {
-        let lost = by
-            .delay_ms
-            .map(|left| format!(", lost, free in {}", print::at_most(left)));
-        let (holder, fence) = (print::text(&by.holder), by.fence);
-        format!("{holder} under fence {fence}{}", lost.unwrap_or_default())
+        let held = format!("{} under fence {}", print::text(&by.holder), by.fence);
+        match by.delay_ms {
+            Some(left) => format!("{held}, lost, free in {}", print::at_most(left)),
+            None => held,
+        }
     });
     let more = (by.len() == BLOCKERS_SHOWN_MAX).then(|| "perhaps others".to_owned());
-    match each.chain(more).collect::<Vec<_>>().join(", ") {
+    match print::joined(each.chain(more), ", ") {
         none if none.is_empty() => none,
         holders => format!(": {holders}"),
     }
 }
 
 /// The error for any other request.
-pub(crate) fn refused(error: &Error) -> Exit {
+fn refused(error: &Error) -> Exit {
     let is_usage = USAGE.iter().any(|code| error.is(*code));
     let code = match error {
         _ if error.is_no_service() => Code::NoService,
@@ -292,14 +266,31 @@ pub(crate) fn refused(error: &Error) -> Exit {
         _ if is_usage => Code::Usage,
         _ => Code::Refused,
     };
-    let exit = match error.is(codes::BAD_PROOF) {
-        true => Exit::new(code, format!("{error}: {NOT_OF_THIS_LOCK}")),
-        false => Exit::new(code, error),
+    let message = match error.is(codes::BAD_PROOF) {
+        true => format!("{error}: {NOT_OF_THIS_LOCK}"),
+        false => error.to_string(),
     };
-    match error.rejection() {
-        Some(_) => exit.with_reason(),
-        None => exit,
+    Exit {
+        code,
+        message,
+        has_reason: error.rejection().is_some(),
     }
+}
+
+impl From<Error> for Exit {
+    fn from(error: Error) -> Self {
+        refused(&error)
+    }
+}
+
+/// Handles an error of a command that follows events. An outage may be just what the user watches
+/// for, so the command reports it, and continues when a server answers again.
+pub(crate) fn outlast(error: &Error) -> Result<(), Exit> {
+    if !error.is_no_service() || matches!(error, Error::Closed) {
+        return Err(refused(error));
+    }
+    eprintln!("tenure: {error}");
+    Ok(())
 }
 
 const NOT_OF_THIS_LOCK: &str = "the token belongs to another lock or to another --key";

@@ -1,13 +1,12 @@
 //! Commands for a storage. `verify`: checks whether a grant holds. `gate`: checks that no later
 //! holder was here.
 
-use crate::args::token;
-use crate::args::{Output, Print, Service, name, number};
+use crate::args::{Output, Service, View, name, number, token};
 use crate::config::text;
 use crate::exit::{Code, Exit};
-use crate::print::line;
-use crate::verbs::{refused, service};
-use crate::web::{self, Ask, escaped};
+use crate::print::{line, word};
+use crate::verbs::service;
+use crate::web::{self, escaped};
 use clap::Args;
 use serde_json::Value;
 use tenure_client::{Fence, Key};
@@ -30,9 +29,7 @@ pub(crate) struct Verify {
     #[arg(long, requires = "token", conflicts_with = "fence")]
     receipt: bool,
     #[command(flatten)]
-    service: Service,
-    #[command(flatten)]
-    print: Print,
+    view: View,
 }
 
 /// The arguments of `gate`.
@@ -59,60 +56,42 @@ pub(crate) async fn verify(verify: &Verify) -> Result<(), Exit> {
         (fence, _) => ("fence", fence.unwrap_or_default().to_string()),
     };
     let path = format!("locks/{}:verify", escaped(&verify.name.to_string()));
-    let path = web::in_zone(&verify.service, &path);
+    let path = web::in_zone(&verify.view.service, &path);
     let mut form = vec![(grant.0, grant.1.as_str())];
     if verify.receipt {
         form.push(("receipt", "true"));
     }
-    let ask = Ask {
-        method: "POST",
-        path: &path,
-        form: &form,
-        expect: None,
-        key: None,
-        traceparent: None,
-        api_key: None,
-    };
-    let verdict = web::ask(&verify.service, &ask).await?;
-    match (verdict["held"] == true, verify.print.output) {
-        (_, Output::Json) => line(&verdict.to_string())?,
+    let verdict = web::post(&verify.view.service, &path, &form).await?;
+    match (verdict["held"] == true, verify.view.output) {
+        (_, Output::Json) => line(&verdict)?,
         (true, Output::Table) if verify.receipt => line(text(&verdict["receipt"]))?,
-        (true, Output::Table) => line(&held(&verdict))?,
+        (true, Output::Table) => line(held(&verdict))?,
         (false, Output::Table) => {}
     }
     if verdict["held"] == true {
         return Ok(());
     }
-    let highest = verdict["highest_fence"].as_u64();
-    let now = highest.map_or("the lock is free".to_owned(), |fence| {
-        format!("the highest fence is {fence}")
-    });
-    let why = format!(
-        "{} is not held under fence {}: {now}",
-        verify.name, verdict["fence"]
-    );
+    let now = match verdict["highest_fence"].as_u64() {
+        Some(fence) => format!("the highest fence is {fence}"),
+        None => "the lock is free".to_owned(),
+    };
+    let (name, fence) = (&verify.name, &verdict["fence"]);
+    let why = format!("{name} is not held under fence {fence}: {now}");
     Err(Exit::new(Code::Refused, why))
 }
 
 pub(crate) async fn gate(gate: &Gate) -> Result<(), Exit> {
     let client = service(&gate.service)?;
     let key = gate.name.clone();
-    match gate.fence.map(Fence::new) {
-        Some(fence) => {
-            let passed = client.pass(key, fence).await;
-            passed.map_err(|error| refused(&error))?;
-            line("Passed.")
-        }
-        None => {
-            let removed = client.remove_gate(key).await;
-            removed.map_err(|error| refused(&error))?;
-            line("Gate removed.")
-        }
-    }
+    let Some(fence) = gate.fence else {
+        client.remove_gate(key).await?;
+        return line("Gate removed.");
+    };
+    client.pass(key, Fence::new(fence)).await?;
+    line("Passed.")
 }
 
 fn held(verdict: &Value) -> String {
-    let word = |name: &str| crate::print::text(text(&verdict[name]).as_bytes());
-    let (lock, mode, holder) = (word("lock"), word("mode"), word("holder"));
+    let [lock, mode, holder] = ["lock", "mode", "holder"].map(|name| word(&verdict[name]));
     format!("{lock}   {mode}   {holder}   fence {}", verdict["fence"])
 }

@@ -3,7 +3,7 @@
 
 use crate::args::DEFAULT_ENDPOINTS;
 use crate::exit::{Code, Exit};
-use crate::login::{self, Login};
+use crate::login::{self, Login, NO_API_KEY};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use tenure_client::{Options, api_key_in};
@@ -56,16 +56,11 @@ pub(crate) fn begin_invited(invitation: &str) {
 }
 
 fn as_root(root: &Path) -> Result<Way, Exit> {
-    let opened = Root::open(root).map_err(|error| {
-        let message = format!("--root {}: {error}", root.display());
-        Exit::new(Code::Config, message)
-    })?;
+    let about = Exit::about(Code::Config, format!("--root {}", root.display()));
+    let opened = Root::open(root).map_err(about)?;
+    let members = opened.members.into_iter();
     Ok(Way {
-        endpoints: opened
-            .members
-            .into_iter()
-            .map(|member| member.client)
-            .collect(),
+        endpoints: members.map(|member| member.client).collect(),
         dialer: opened.dialer,
         is_root: true,
         authorities: opened.authorities,
@@ -80,39 +75,30 @@ fn as_user(said: &[String]) -> Result<Way, Exit> {
     let saved = Login::saved().map_err(wrong)?;
     let login = match given {
         Some(key) => {
-            let key = login::key_of(key);
-            let api_key = key.map_err(|error| wrong(format!("{API_KEY}: {error}")))?;
+            let api_key = login::key_of(key).map_err(Exit::about(Code::Config, API_KEY))?;
             let same = saved
                 .filter(|login| login::cluster_of(&login.api_key) == login::cluster_of(&api_key));
             let endpoints = same.map_or_else(Vec::new, |login| login.endpoints);
             Login { api_key, endpoints }
         }
         // A server on this machine is probably one of `tenure serve --dev`, which needs no login.
-        None => match saved {
-            Some(login)
-                if said
-                    .iter()
-                    .all(|at| !is_here(at) || login.endpoints.contains(at)) =>
-            {
-                login
+        None => {
+            let is_for = |login: &Login, at: &String| !is_here(at) || login.endpoints.contains(at);
+            match saved.filter(|login| said.iter().all(|at| is_for(login, at))) {
+                Some(login) => login,
+                None => return Ok(Way::default()),
             }
-            Some(_) | None => return Ok(Way::default()),
-        },
+        }
     };
     let known = login::cluster_of(&login.api_key).and_then(login::dialer_to);
-    let (authority, dialer) = known.ok_or_else(|| {
-        wrong(format!(
-            "{API_KEY}: not an API key: `tenure user add` prints one, tnr_…_…"
-        ))
-    })?;
+    let (authority, dialer) = known.ok_or_else(|| wrong(format!("{API_KEY}: {NO_API_KEY}")))?;
+    let file = given.and_then(|key| key.strip_prefix('@'));
     Ok(Way {
         dialer,
         is_root: false,
         authorities: vec![authority],
         api_key: Some(login.api_key),
-        api_key_file: given
-            .and_then(|key| key.strip_prefix('@'))
-            .map(PathBuf::from),
+        api_key_file: file.map(PathBuf::from),
         endpoints: login.endpoints,
     })
 }

@@ -32,6 +32,34 @@ pub(crate) async fn ask(service: &Service, ask: &Ask<'_>) -> Result<Value, Exit>
     ask_first(&addresses, until, ask).await
 }
 
+/// Reads a resource from a server that answers.
+pub(crate) async fn get(service: &Service, path: &str) -> Result<Value, Exit> {
+    ask(service, &Ask::get(path)).await
+}
+
+/// Posts a form to a server that answers.
+pub(crate) async fn post(
+    service: &Service,
+    path: &str,
+    form: &[(&str, &str)],
+) -> Result<Value, Exit> {
+    let post = Ask {
+        method: "POST",
+        form,
+        ..Ask::get(path)
+    };
+    ask(service, &post).await
+}
+
+/// Reads a resource from the first of these servers that serves it, within `patience`.
+pub(crate) async fn get_at(
+    addresses: &[String],
+    patience: Duration,
+    path: &str,
+) -> Result<Value, Exit> {
+    ask_first(addresses, clock::now().plus(patience), &Ask::get(path)).await
+}
+
 /// Reads a part of the shared configuration, to print it. An operator with the token key needs it
 /// most when there is no majority, and then gets what one server knows, with a warning.
 pub(crate) async fn read_config(service: &Service, path: &str) -> Result<Value, Exit> {
@@ -40,11 +68,7 @@ pub(crate) async fn read_config(service: &Service, path: &str) -> Result<Value, 
     let addresses = the_living(way::dialer(), &addresses, until).await;
     match ask_first(&addresses, until, &Ask::get(path)).await {
         Err(exit) if exit.code == Code::NoService && way::is_root() => {
-            let (path, until) = (
-                format!("{path}?stale=true"),
-                clock::now().plus(STALE_PATIENCE),
-            );
-            let known = ask_first(&addresses, until, &Ask::get(&path)).await;
+            let known = get_at(&addresses, STALE_PATIENCE, &format!("{path}?stale=true")).await;
             known.inspect(|_| print::warn_of_stale()).map_err(|_| exit)
         }
         read => read,
@@ -57,11 +81,7 @@ pub(crate) async fn addresses(service: &Service) -> Result<Vec<String>, Exit> {
     let servers = match reach::first_answer(&endpoints).await {
         Some(servers) => servers,
         // A server may be starting, or slow.
-        None => {
-            let client = verbs::service(service)?;
-            let servers = verbs::answered(client.servers()).await;
-            servers.map_err(|error| verbs::refused(&error))?
-        }
+        None => verbs::answered(verbs::service(service)?.servers()).await?,
     };
     let told = servers.servers.into_iter().map(|server| server.http);
     // Servers that have moved may report their old addresses until an operator corrects them.
@@ -100,20 +120,15 @@ async fn the_living(dialer: &Dialer, addresses: &[String], until: HostTime) -> V
         living.push(http);
         patience = LATE;
     }
-    let (mut first, others): (Vec<_>, Vec<_>) =
-        addresses.iter().partition(|http| living.contains(http));
-    first.extend(others);
-    first.into_iter().cloned().collect()
+    let mut sorted = addresses.to_vec();
+    sorted.sort_by_key(|http| !living.contains(http));
+    sorted
 }
 
 /// Sends a request to one server after the other until one serves it. A read goes on to the next
 /// server when half of the remaining time has passed. A change does not, since it could take effect
 /// twice.
-pub(crate) async fn ask_first(
-    addresses: &[String],
-    until: HostTime,
-    ask: &Ask<'_>,
-) -> Result<Value, Exit> {
+async fn ask_first(addresses: &[String], until: HostTime, ask: &Ask<'_>) -> Result<Value, Exit> {
     let traceparent = std::env::var(verbs::TRACEPARENT).ok();
     let api_key = way::api_key();
     let ask = &Ask {

@@ -1,12 +1,12 @@
 //! `write`: writes on a lock. `observe`: follows the leader of an election.
 
-use crate::args::{Output, Print, Service, Trial, name, number, tags};
+use crate::args::{Output, Service, Trial, View, name, number, tags};
 use crate::exit::Exit;
 use crate::print::{hex, line, text};
-use crate::verbs::{explained, refused, service};
+use crate::verbs::{explained, outlast, service};
 use clap::Args;
 use serde_json::json;
-use tenure_client::{Ask, Error, Key, Leader, Tags, Version};
+use tenure_client::{Ask, Key, Leader, Tags, Version};
 
 /// The arguments of `write`.
 #[derive(Debug, Args)]
@@ -40,9 +40,7 @@ pub(crate) struct Observe {
     #[arg(value_name = "NAME", value_parser = name)]
     name: Key,
     #[command(flatten)]
-    service: Service,
-    #[command(flatten)]
-    print: Print,
+    view: View,
 }
 
 pub(crate) async fn write(write: &Write) -> Result<(), Exit> {
@@ -58,27 +56,20 @@ pub(crate) async fn write(write: &Write) -> Result<(), Exit> {
         let (write, proof) = (Box::new(wanted), None);
         return explained(&client, Ask::Write { write, proof }, Output::Table).await;
     }
-    let written = client.write(wanted);
-    let version = written.await.map_err(|error| refused(&error))?;
-    match version.get() {
+    match client.write(wanted).await?.get() {
         0 => line("Removed: nothing is written on the lock."),
-        version => line(&format!("Written: version {version}.")),
+        version => line(format!("Written: version {version}.")),
     }
 }
 
 pub(crate) async fn observe(observe: &Observe) -> Result<(), Exit> {
-    let client = service(&observe.service)?;
+    let client = service(&observe.view.service)?;
     let election = client.election_key(observe.name.clone());
-    let mut observing = election.observe().await.map_err(|error| refused(&error))?;
+    let mut observing = election.observe().await?;
     loop {
         match observing.next().await {
-            Ok(leader) => line(&told(leader.as_ref(), observe.print.output))?,
-            // An outage may be just what the user watches for, so this continues when a server
-            // answers again.
-            Err(error) if error.is_no_service() && !matches!(error, Error::Closed) => {
-                eprintln!("tenure: {error}")
-            }
-            Err(error) => return Err(refused(&error)),
+            Ok(leader) => line(told(leader.as_ref(), observe.view.output))?,
+            Err(error) => outlast(&error)?,
         }
     }
 }
@@ -96,12 +87,8 @@ fn told(leader: Option<&Leader>, output: Output) -> String {
         })
         .to_string(),
         (Some(leader), Output::Table) => {
-            let row = format!(
-                "{}   fence {}   {}",
-                text(&leader.holder),
-                leader.fence,
-                said.map(text).unwrap_or_default()
-            );
+            let (holder, said) = (text(&leader.holder), said.map(text).unwrap_or_default());
+            let row = format!("{holder}   fence {}   {said}", leader.fence);
             row.trim_end().to_owned()
         }
     }

@@ -1,11 +1,11 @@
 //! Parsers for single arguments.
 
 use super::Ttl;
+use crate::print::millis;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use ed25519_dalek::SigningKey;
-use ed25519_dalek::pkcs8::DecodePrivateKey;
+use ed25519_dalek::pkcs8::DecodePrivateKey as _;
 use std::convert::Infallible;
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_client::{Key, Mode, Part, Selector, SessionId, Tags};
@@ -16,6 +16,8 @@ use tenure_core::token::{PrivateKey, TokenText};
 use tenure_core::values::{self, Address, Span, bare};
 use tenure_server::settings::path_in;
 
+const HOUR_MS: u64 = 3_600_000;
+
 /// Parses `30s`, `250ms`, `5m` or `2h`. Other programs read a number without a unit as seconds.
 /// Here a small number without a unit is refused, and a large one means milliseconds.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
@@ -25,39 +27,28 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
         return Err(format!("the unit is missing: write {ms}s, or {ms}ms"));
     }
     if !span.has_unit() {
-        warn(&format!("{ms} has no unit: it means {ms}ms"));
+        eprintln!("tenure: {ms} has no unit: it means {ms}ms");
     }
     Ok(Duration::from_millis(ms))
-}
-
-/// Prints a warning about an argument.
-pub(crate) fn warn(what: &str) {
-    // If standard error is closed, the warning is lost.
-    drop(writeln!(std::io::stderr(), "tenure: {what}"));
 }
 
 pub(crate) fn ttl(text: &str) -> Result<Ttl, String> {
     if bare(text) == "none" {
         return Ok(Ttl::None);
     }
-    let (min, max) = (
-        Duration::from_millis(TTL_MS_MIN),
-        Duration::from_millis(TTL_MS_MAX),
-    );
-    let ttl = duration(text)?;
-    let (least, most) = (min.as_millis(), max.as_secs() / 3600);
-    let range = || format!("expected {least}ms to {most}h, or none");
-    let fits = (min..=max).contains(&ttl);
-    fits.then_some(Ttl::Lease(ttl)).ok_or_else(range)
+    let (ttl, hours) = (duration(text)?, TTL_MS_MAX / HOUR_MS);
+    match millis(ttl) {
+        TTL_MS_MIN..=TTL_MS_MAX => Ok(Ttl::Lease(ttl)),
+        _ => Err(format!("expected {TTL_MS_MIN}ms to {hours}h, or none")),
+    }
 }
 
 /// Parses the timeout of a wait.
 pub(crate) fn wait(text: &str) -> Result<Duration, String> {
-    let max = Duration::from_millis(WAIT_MS_MAX);
-    let wait = duration(text)?;
-    (wait <= max)
-        .then_some(wait)
-        .ok_or_else(|| format!("the maximum is {}h", max.as_secs() / 3600))
+    match duration(text)? {
+        wait if millis(wait) <= WAIT_MS_MAX => Ok(wait),
+        _ => Err(format!("the maximum is {}h", WAIT_MS_MAX / HOUR_MS)),
+    }
 }
 
 /// Parses the path of a file to be written. Only a shell knows what `~` and `$HOME` mean.
@@ -114,11 +105,10 @@ pub(crate) fn number(text: &str) -> Result<u64, String> {
 
 /// Parses how long a session outlives its connections.
 pub(crate) fn grace(text: &str) -> Result<Duration, String> {
-    let min = Duration::from_millis(GRACE_MS_MIN);
-    let grace = duration(text)?;
-    (grace >= min)
-        .then_some(grace)
-        .ok_or_else(|| format!("the minimum is {} s", min.as_secs()))
+    match duration(text)? {
+        grace if millis(grace) >= GRACE_MS_MIN => Ok(grace),
+        _ => Err(format!("the minimum is {} s", GRACE_MS_MIN / 1000)),
+    }
 }
 
 pub(crate) fn mode(text: &str) -> Result<Mode, String> {
@@ -142,10 +132,8 @@ pub(crate) fn part(text: &str) -> Result<Part, String> {
     let what = "expected MODE:NAME, such as shared:queue/in, or 2/5:pool for two of five permits";
     let (how, name) = text.split_once(':').ok_or(what)?;
     let mode = mode(how).or_else(|_| permits(how)).map_err(|_| what)?;
-    Ok(Part {
-        key: self::name(name)?,
-        mode,
-    })
+    let key = self::name(name)?;
+    Ok(Part { key, mode })
 }
 
 /// Parses pairs that are written on a lock, as `kind="gpu", rack=5u8`, with or without braces.
@@ -175,13 +163,12 @@ pub(crate) fn condition(text: &str) -> Result<Selector, String> {
 }
 
 pub(crate) fn value(text: &str) -> Result<String, String> {
-    let fits = text.len() <= VALUE_BYTES_MAX;
-    fits.then(|| text.to_owned()).ok_or_else(|| {
-        format!(
-            "it has {} bytes, and the maximum is {VALUE_BYTES_MAX}",
-            text.len()
-        )
-    })
+    match text.len() {
+        ..=VALUE_BYTES_MAX => Ok(text.to_owned()),
+        bytes => Err(format!(
+            "it has {bytes} bytes, and the maximum is {VALUE_BYTES_MAX}"
+        )),
+    }
 }
 
 pub(crate) fn session(text: &str) -> Result<SessionId, String> {

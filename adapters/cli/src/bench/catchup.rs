@@ -6,13 +6,12 @@
 //! duration of an acquire before that, while the follower is away, while it catches up, and
 //! afterwards.
 
-use super::Bench;
 use super::native::{self, Client};
 use super::own::Own;
 use super::report::Samples;
-use super::{no_service, system};
+use super::{Bench, Outcome, Speaks, no_service};
 use crate::exit::{Code, Exit};
-use std::fmt::Write as _;
+use rustix::process::Signal;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -49,13 +48,10 @@ pub(super) async fn measure(bench: &Bench) -> Result<Report, Exit> {
         return Err(Exit::new(Code::Usage, message));
     }
     let mut own = Own::start(bench).await?;
-    let endpoints = own.endpoints(false);
     let leader = own.leader().await?;
     let away = (leader + 1) % own.count();
-    let stay: Vec<SocketAddr> = (0..own.count())
-        .filter(|place| *place != away)
-        .map(|place| endpoints[place])
-        .collect();
+    let mut stay = own.endpoints(Speaks::Native);
+    stay.remove(away);
     let phase = Arc::new(AtomicUsize::new(0));
     let each = HELD / bench.clients;
     let filling: Vec<_> = (0..bench.clients)
@@ -63,19 +59,15 @@ pub(super) async fn measure(bench: &Bench) -> Result<Report, Exit> {
         .collect();
     let mut filled = Vec::new();
     for client in filling {
-        filled.push(client.await.map_err(system)?.map_err(no_service)?);
+        filled.push(client.await.map_err(Exit::system)?.map_err(no_service)?);
     }
-    let clients: Vec<_> = filled
-        .into_iter()
-        .map(|client| spawn(cycles(client, Arc::clone(&phase))))
-        .collect();
-    let run = Run { bench, phase, away };
-    let (behind, lasted) = run
-        .phases(&mut own, (endpoints[leader], endpoints[away]))
-        .await?;
+    let run = |client| spawn(cycles(client, Arc::clone(&phase)));
+    let clients: Vec<_> = filled.into_iter().map(run).collect();
+    let seconds = Duration::from_secs_f64(bench.seconds);
+    let (behind, lasted) = phases(&mut own, leader, away, seconds, &phase).await?;
     let mut samples: [Samples; STOP] = Default::default();
     for client in clients {
-        let noted = client.await.map_err(system)?.map_err(no_service)?;
+        let noted = client.await.map_err(Exit::system)?.map_err(no_service)?;
         for (all, noted) in samples.iter_mut().zip(noted) {
             all.add(noted);
         }
@@ -89,68 +81,56 @@ pub(super) async fn measure(bench: &Bench) -> Result<Report, Exit> {
     })
 }
 
-struct Run<'b> {
-    bench: &'b Bench,
-    phase: Arc<AtomicUsize>,
-    /// The index of the follower.
+/// Runs all phases. `leader` and `away` are the indexes of the leader and the follower. Returns how
+/// far the follower was behind, and the duration of each phase.
+async fn phases(
+    own: &mut Own,
+    leader: usize,
     away: usize,
+    seconds: Duration,
+    phase: &AtomicUsize,
+) -> Result<(u64, [Duration; STOP]), Exit> {
+    let endpoints = own.endpoints(Speaks::Native);
+    let applied = async |at: usize| native::applied(endpoints[at]).await.map_err(no_service);
+    let (mut lasted, mut begin) = ([Duration::ZERO; STOP], clock::now());
+    let mut next = || {
+        let now = clock::now();
+        lasted[phase.fetch_add(1, Ordering::Relaxed)] = now.since(begin);
+        begin = now;
+    };
+    clock::sleep(seconds).await;
+    next();
+    let had = applied(away).await?;
+    own.servers[away].signal(Signal::KILL)?;
+    log_goes(own, away, had).await?;
+    let behind = applied(leader).await?.saturating_sub(had);
+    next();
+    // Does not wait here for the server: the clients run on this thread and would stop.
+    own.restart(away)?;
+    meet(endpoints[leader], endpoints[away]).await?;
+    next();
+    clock::sleep(seconds).await;
+    next();
+    Ok((behind, lasted))
 }
 
-impl Run<'_> {
-    /// Runs all phases. Returns how far the follower was behind, and the duration of each phase.
-    async fn phases(
-        &self,
-        own: &mut Own,
-        (leader, away): (SocketAddr, SocketAddr),
-    ) -> Result<(u64, [Duration; STOP]), Exit> {
-        let mut lasted = [Duration::ZERO; STOP];
-        let seconds = Duration::from_secs_f64(self.bench.seconds);
-        let mut begin = clock::now();
-        let mut next = |of: &mut [Duration; STOP], phase: usize| {
-            let now = clock::now();
-            of[phase] = now.since(begin);
-            begin = now;
-            self.phase.store(phase + 1, Ordering::Relaxed);
-        };
-        clock::sleep(seconds).await;
-        next(&mut lasted, 0);
-        let had = native::applied(away).await.map_err(no_service)?;
-        own.kill(self.away)?;
-        self.log_goes(own, had).await?;
-        let behind = native::applied(leader)
-            .await
-            .map_err(no_service)?
-            .saturating_sub(had);
-        next(&mut lasted, 1);
-        // Does not wait here for the server: the clients run on this thread and would stop.
-        own.start_one(self.away)?;
-        meet(leader, away).await?;
-        next(&mut lasted, 2);
-        clock::sleep(seconds).await;
-        next(&mut lasted, 3);
-        Ok((behind, lasted))
-    }
-
-    /// Waits until the logs of all other servers begin above `slot`. A log keeps the entries above
-    /// the second newest snapshot.
-    async fn log_goes(&self, own: &Own, slot: u64) -> Result<(), Exit> {
-        let until = clock::now().plus(PATIENCE);
-        let stay = || (0..own.count()).filter(|place| *place != self.away);
-        while clock::now() < until {
-            let mut all = true;
-            for place in stay() {
-                let made = own.snapshots(place).map_err(system)?;
-                all &= made.iter().filter(|made| **made > slot).count() >= 2;
-            }
-            if all {
-                return Ok(());
-            }
-            clock::sleep(LOOK).await;
+/// Waits until the logs of all servers but `away` begin above `slot`. A log keeps the entries above
+/// the second newest snapshot.
+async fn log_goes(own: &Own, away: usize, slot: u64) -> Result<(), Exit> {
+    let until = clock::now().plus(PATIENCE);
+    while clock::now() < until {
+        let mut all = true;
+        for place in (0..own.count()).filter(|place| *place != away) {
+            let made = own.snapshots(place)?;
+            all &= made.iter().filter(|made| **made > slot).count() >= 2;
         }
-        Err(system(
-            "the servers made fewer than two snapshots in time: use more --clients",
-        ))
+        if all {
+            return Ok(());
+        }
+        clock::sleep(LOOK).await;
     }
+    let message = "the servers made fewer than two snapshots in time: use more --clients";
+    Err(Exit::system(message))
 }
 
 /// Waits until both servers have applied almost the same entries.
@@ -165,7 +145,7 @@ async fn meet(leader: SocketAddr, away: SocketAddr) -> Result<(), Exit> {
         }
         clock::sleep(LOOK).await;
     }
-    Err(system("the follower does not catch up"))
+    Err(Exit::system("the follower does not catch up"))
 }
 
 /// Connects a client that holds its part of the locks.
@@ -183,9 +163,7 @@ async fn cycles(mut client: Client, phase: Arc<AtomicUsize>) -> io::Result<[Samp
     loop {
         let before = phase.load(Ordering::Relaxed);
         let begin = clock::now();
-        let grant = client.acquire().await?;
-        let held = clock::now();
-        client.release(grant).await?;
+        let held = client.cycle().await?;
         // A cycle that spans two phases counts for the first.
         let Some(samples) = samples.get_mut(before) else {
             break;
@@ -197,20 +175,17 @@ async fn cycles(mut client: Client, phase: Arc<AtomicUsize>) -> io::Result<[Samp
 
 impl Report {
     fn rows(&self) -> impl Iterator<Item = (&str, f64, [f64; 5])> {
-        PHASES
-            .iter()
-            .zip(self.lasted)
-            .zip(&self.samples)
-            .map(|((name, lasted), samples)| {
-                let seconds = lasted.as_secs_f64();
-                let ms = |permille| f64::from(samples.acquire_us(permille)) / 1000.0;
-                let rate = f64::from(samples.count()) / seconds.max(0.001);
-                (*name, seconds, [rate, ms(500), ms(990), ms(999), ms(1000)])
-            })
+        PHASES.into_iter().enumerate().map(|(at, name)| {
+            let (seconds, samples) = (self.lasted[at].as_secs_f64(), &self.samples[at]);
+            let ms = |permille| samples.acquire_ms(permille);
+            let rate = f64::from(samples.count()) / seconds.max(0.001);
+            (name, seconds, [rate, ms(500), ms(990), ms(999), ms(1000)])
+        })
     }
+}
 
-    /// The result as one line of JSON.
-    pub(super) fn json(&self) -> String {
+impl Outcome for Report {
+    fn json(&self) -> String {
         let row = |(name, seconds, [rate, p50, p99, p999, worst]): (&str, f64, [f64; 5])| {
             let name = name.replace(' ', "_");
             format!(
@@ -224,25 +199,14 @@ impl Report {
     }
 
     /// The result as a table with a row for each phase.
-    pub(super) fn table(&self) -> String {
-        let mut text = format!(
-            "{} clients, {HELD} locks held, {} slots behind\n{:<12}{:>9}{:>10}{:>9}{:>9}{:>9}{:>10}\n",
-            self.clients,
-            self.behind,
-            "follower",
-            "seconds",
-            "cycles/s",
-            "p50_ms",
-            "p99_ms",
-            "p999_ms",
-            "worst_ms"
-        );
+    fn table(&self) -> String {
+        let (clients, behind) = (self.clients, self.behind);
+        let mut text = format!("{clients} clients, {HELD} locks held, {behind} slots behind\n");
+        text += "follower      seconds  cycles/s   p50_ms   p99_ms  p999_ms  worst_ms\n";
         for (name, seconds, [rate, p50, p99, p999, worst]) in self.rows() {
-            writeln!(
-                text,
-                "{name:<12}{seconds:>9.2}{rate:>10.0}{p50:>9.2}{p99:>9.2}{p999:>9.2}{worst:>10.2}"
-            )
-            .expect("writing to a string does not fail");
+            text += &format!(
+                "{name:<12}{seconds:>9.2}{rate:>10.0}{p50:>9.2}{p99:>9.2}{p999:>9.2}{worst:>10.2}\n"
+            );
         }
         text
     }
@@ -251,6 +215,7 @@ impl Report {
 #[cfg(test)]
 mod tests {
     use super::{Report, STOP, Samples};
+    use crate::bench::Outcome as _;
     use std::time::Duration;
 
     #[test]

@@ -5,7 +5,7 @@
 use super::http::Conn;
 use super::own::{Own, PATIENCE};
 use super::turns::{ROUNDS, Turns};
-use super::{Bench, Speaks, count, no_service, system};
+use super::{Bench, Speaks, count, no_service};
 use crate::exit::{Code, Exit};
 use std::io;
 use std::net::SocketAddr;
@@ -30,7 +30,7 @@ pub(super) async fn measure(bench: &Bench) -> Result<Turns, Exit> {
         return Err(Exit::new(Code::Config, message));
     }
     let own = Own::start(bench).await?;
-    let at = own.endpoints(true)[0];
+    let at = own.endpoints(Speaks::Http)[0];
     let mut holder = Conn::connect(at).await.map_err(no_service)?;
     let take = request("POST", &format!("/v1/locks/{LOCK}?ttl=none"), at);
     holder.ask(&[&take]).await.map_err(no_service)?;
@@ -38,7 +38,8 @@ pub(super) async fn measure(bench: &Bench) -> Result<Turns, Exit> {
     for _ in 0..ROUNDS {
         let alone = count(bench, Speaks::of(bench), &own).await?;
         let before = own.usage()?.rss_bytes;
-        let waiting = wait(waiters, at).await.map_err(no_service)?;
+        let wait = |number| format!("/v1/locks/{LOCK}?holder=waiter-{number}&wait=1h");
+        let waiting = open(waiters, at, "POST", wait).await.map_err(no_service)?;
         all_wait(waiters, at).await?;
         let between = own.usage()?.rss_bytes;
         let listening = listen(listeners, at).await.map_err(no_service)?;
@@ -78,13 +79,17 @@ fn request(method: &str, target: &str, at: SocketAddr) -> String {
     format!("{method} {target} HTTP/1.1\r\nHost: {at}\r\n{accept}\r\nContent-Length: 0\r\n\r\n")
 }
 
-/// Makes `count` clients wait for the lock.
-async fn wait(count: usize, at: SocketAddr) -> io::Result<Vec<Conn>> {
+/// Opens `count` connections, and sends a request on each. `target` gets its number.
+async fn open(
+    count: usize,
+    at: SocketAddr,
+    method: &str,
+    target: impl Fn(usize) -> String,
+) -> io::Result<Vec<Conn>> {
     let mut all = Vec::with_capacity(count);
     for number in 0..count {
         let mut one = Conn::connect(at).await?;
-        let target = format!("/v1/locks/{LOCK}?holder=waiter-{number}&wait=1h");
-        one.say(&[&request("POST", &target, at)]).await?;
+        one.say(&[&request(method, &target(number), at)]).await?;
         all.push(one);
     }
     Ok(all)
@@ -93,14 +98,9 @@ async fn wait(count: usize, at: SocketAddr) -> io::Result<Vec<Conn>> {
 /// Makes `count` clients follow events: half of them those of the lock, and half those of its whole
 /// folder, which costs a server more.
 async fn listen(count: usize, at: SocketAddr) -> io::Result<Vec<Conn>> {
-    let mut all = Vec::with_capacity(count);
-    for number in 0..count {
-        let mut one = Conn::connect(at).await?;
-        let of = ["lock=crowd/one", "prefix=crowd/"][number % 2];
-        one.say(&[&request("GET", &format!("/v1/events?{of}"), at)])
-            .await?;
-        all.push(one);
-    }
+    let of = ["lock=crowd/one", "prefix=crowd/"];
+    let events = |number: usize| format!("/v1/events?{}", of[number % 2]);
+    let mut all = open(count, at, "GET", events).await?;
     for one in &mut all {
         one.head().await?;
     }
@@ -121,5 +121,5 @@ async fn all_wait(count: usize, at: SocketAddr) -> Result<(), Exit> {
         clock::sleep(LOOK).await;
     }
     let message = format!("fewer than {count} clients wait for the lock");
-    Err(system(message))
+    Err(Exit::system(message))
 }

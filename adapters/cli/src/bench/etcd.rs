@@ -4,14 +4,15 @@
 use super::http::{Conn, text_of};
 use super::own::{Folder, Own, PATIENCE, Process, free_ports};
 use super::turns::{ROUNDS, Turns};
-use super::usage::Usage;
-use super::{Bench, Speaks, count, count_at, no_service, system};
+use super::{Bench, Speaks, Target, count, count_at, no_service};
 use crate::exit::{Code, Exit};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
+use tenure_core::time::HostTime;
+use tenure_core::token::ApiKey;
 use tenure_rt::clock;
 use tenure_rt::net::Dialer;
 
@@ -32,14 +33,13 @@ pub(super) async fn measure(bench: &Bench, program: &Path) -> Result<Turns, Exit
     let mut rounds = Vec::new();
     for _ in 0..ROUNDS {
         let ours = count(bench, Speaks::Http, &own).await?;
-        let theirs = count_at(
-            bench,
-            Speaks::Etcd,
-            ((&Dialer::PLAIN, String::new()), &etcd.endpoints),
-            || Ok(Usage::default()),
-        )
-        .await?;
-        rounds.push([ours, theirs]);
+        let target = Target {
+            speaks: Speaks::Etcd,
+            endpoints: etcd.endpoints.clone(),
+            dialer: Dialer::PLAIN,
+            api_key: ApiKey::default(),
+        };
+        rounds.push([ours, count_at(bench, target, None).await?]);
     }
     Ok(Turns {
         clients: bench.clients,
@@ -53,7 +53,8 @@ impl Cluster {
     async fn start(bench: &Bench, program: &Path) -> Result<Self, Exit> {
         let name = format!("etcd-bench-{}", std::process::id());
         let folder = Folder(bench.data.join(name));
-        let port = free_ports(bench.servers).ok_or_else(|| system("no free ports for etcd"))?;
+        let no_ports = || Exit::system("no free ports for etcd");
+        let port = free_ports(bench.servers).ok_or_else(no_ports)?;
         let at = |server: u16, kind: u16| {
             SocketAddr::from((Ipv4Addr::LOCALHOST, port + 10 * server + kind))
         };
@@ -80,13 +81,8 @@ impl Cluster {
                 .stdin(Stdio::null())
                 .stdout(Stdio::null())
                 .spawn();
-            let child = child.map_err(|error| {
-                Exit::new(
-                    Code::Config,
-                    format!("--etcd {}: {error}", program.display()),
-                )
-            })?;
-            cluster.processes.push(Process(child));
+            let about = Exit::about(Code::Config, format!("--etcd {}", program.display()));
+            cluster.processes.push(Process(child.map_err(about)?));
         }
         cluster.serves().await?;
         Ok(cluster)
@@ -97,13 +93,9 @@ impl Cluster {
         let until = clock::now().plus(PATIENCE);
         for endpoint in &self.endpoints {
             loop {
-                let first = async {
-                    let mut client = Client::connect(*endpoint, 0).await?;
-                    let key = client.acquire().await?;
-                    client.release(&key).await
-                };
+                let first = async { Client::connect(*endpoint, 0).await?.cycle().await };
                 match first.await {
-                    Ok(()) => break,
+                    Ok(_) => break,
                     Err(error) if clock::now() >= until => return Err(no_service(error)),
                     Err(_) => clock::sleep(Duration::from_millis(50)).await,
                 }
@@ -134,15 +126,13 @@ impl Client {
         Ok(client)
     }
 
-    /// Takes the lock. Returns the key that releases it.
-    pub(super) async fn acquire(&mut self) -> io::Result<String> {
+    /// Takes and releases the client's lock. Returns the time at which it held the lock.
+    pub(super) async fn cycle(&mut self) -> io::Result<HostTime> {
         let wanted = self.wanted.clone();
-        text_of(&self.ask("/v3/lock/lock", &wanted).await?, "key")
-    }
-
-    pub(super) async fn release(&mut self, key: &str) -> io::Result<()> {
-        let held = format!(r#"{{"key":"{key}"}}"#);
-        self.ask("/v3/lock/unlock", &held).await.map(drop)
+        let key = text_of(&self.ask("/v3/lock/lock", &wanted).await?, "key")?;
+        let held = clock::now();
+        let key = format!(r#"{{"key":"{key}"}}"#);
+        self.ask("/v3/lock/unlock", &key).await.map(|_| held)
     }
 
     async fn ask(&mut self, path: &str, body: &str) -> io::Result<String> {

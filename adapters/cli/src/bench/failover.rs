@@ -4,22 +4,16 @@
 //! silent. At the same moment a client asks another server for a lock. The result is the time until
 //! that client gets it, which only a new leader can have granted.
 
-use super::Bench;
 use super::native::Client;
 use super::own::Own;
+use super::{Bench, Outcome, Speaks, no_service};
 use crate::exit::{Code, Exit};
+use rustix::process::Signal;
 use std::time::Duration;
 use tenure_rt::clock;
 
 /// The pause between two failovers, in which the servers find each other again.
 const SETTLE: Duration = Duration::from_millis(500);
-
-/// How the leader fails.
-#[derive(Clone, Copy)]
-enum Fault {
-    Killed,
-    Stopped,
-}
 
 /// The duration of each failover, the shortest first.
 #[derive(Debug)]
@@ -37,12 +31,12 @@ pub(super) async fn measure(bench: &Bench, times: u16) -> Result<Report, Exit> {
     let mut own = Own::start(bench).await?;
     Ok(Report {
         servers: own.count(),
-        killed: all(&mut own, Fault::Killed, times).await?,
-        stopped: all(&mut own, Fault::Stopped, times).await?,
+        killed: all(&mut own, Signal::KILL, times).await?,
+        stopped: all(&mut own, Signal::STOP, times).await?,
     })
 }
 
-async fn all(own: &mut Own, fault: Fault, times: u16) -> Result<Vec<Duration>, Exit> {
+async fn all(own: &mut Own, fault: Signal, times: u16) -> Result<Vec<Duration>, Exit> {
     let mut took = Vec::new();
     for _ in 0..times {
         took.push(one(own, fault).await?);
@@ -51,37 +45,39 @@ async fn all(own: &mut Own, fault: Fault, times: u16) -> Result<Vec<Duration>, E
     Ok(took)
 }
 
-async fn one(own: &mut Own, fault: Fault) -> Result<Duration, Exit> {
+/// Measures one failover, after `fault` has killed or stopped the leader.
+async fn one(own: &mut Own, fault: Signal) -> Result<Duration, Exit> {
     let leader = own.leader().await?;
     let other = (leader + 1) % own.count();
-    let endpoint = own.endpoints(false)[other];
+    let endpoint = own.endpoints(Speaks::Native)[other];
     let client = Client::connect(endpoint, "bench/failover").await;
-    let mut client = client.map_err(super::no_service)?;
+    let mut client = client.map_err(no_service)?;
     clock::sleep(SETTLE).await;
     let begin = clock::now();
+    own.servers[leader].signal(fault)?;
+    let took = client.cycle().await.map_err(no_service)?.since(begin);
     match fault {
-        Fault::Killed => own.kill(leader)?,
-        Fault::Stopped => own.stop(leader)?,
+        Signal::KILL => own.restart(leader)?,
+        _ => own.servers[leader].signal(Signal::CONT)?,
     }
-    let grant = client.acquire().await.map_err(super::no_service)?;
-    let took = clock::now().since(begin);
-    client.release(grant).await.map_err(super::no_service)?;
-    match fault {
-        Fault::Killed => own.start_again(leader)?,
-        Fault::Stopped => own.go_on(leader)?,
-    }
+    own.servers[leader].follows()?;
     Ok(took)
 }
 
 impl Report {
-    fn rows(&self) -> [(&'static str, &[Duration]); 2] {
-        [("killed", &self.killed), ("stopped", &self.stopped)]
+    /// For each fault the number of failovers, their median and the worst, in milliseconds.
+    fn rows(&self) -> [(&'static str, usize, f64, f64); 2] {
+        let millis = |took: Option<&Duration>| took.map_or(0.0, Duration::as_secs_f64) * 1000.0;
+        [("killed", &self.killed), ("stopped", &self.stopped)].map(|(name, took)| {
+            let middle = took.get(took.len().div_ceil(2).saturating_sub(1));
+            (name, took.len(), millis(middle), millis(took.last()))
+        })
     }
+}
 
-    /// The result as one line of JSON.
-    pub(super) fn json(&self) -> String {
-        let row = |(name, took): (&str, &[Duration])| {
-            let (middle, worst) = (millis(middle(took)), millis(took.last().copied()));
+impl Outcome for Report {
+    fn json(&self) -> String {
+        let row = |(name, _, middle, worst)| {
             format!("\"{name}_p50_ms\":{middle:.1},\"{name}_worst_ms\":{worst:.1}")
         };
         let rows = self.rows().map(row).join(",");
@@ -90,33 +86,18 @@ impl Report {
     }
 
     /// The result as a table, in milliseconds.
-    pub(super) fn table(&self) -> String {
-        let row = |(name, took): (&str, &[Duration])| {
-            let (middle, worst) = (millis(middle(took)), millis(took.last().copied()));
-            let times = took.len();
+    fn table(&self) -> String {
+        let row = |(name, times, middle, worst)| {
             format!("{name:<10}{times:>6}{middle:>10.1}{worst:>10.1}\n")
         };
-        let head = format!(
-            "{:<10}{:>6}{:>10}{:>10}\n",
-            "leader", "times", "p50_ms", "worst_ms"
-        );
-        head + &self.rows().map(row).concat()
+        "leader     times    p50_ms  worst_ms\n".to_owned() + &self.rows().map(row).concat()
     }
-}
-
-fn middle(sorted: &[Duration]) -> Option<Duration> {
-    sorted
-        .get(sorted.len().div_ceil(2).saturating_sub(1))
-        .copied()
-}
-
-fn millis(took: Option<Duration>) -> f64 {
-    took.unwrap_or_default().as_secs_f64() * 1000.0
 }
 
 #[cfg(test)]
 mod tests {
     use super::Report;
+    use crate::bench::Outcome as _;
     use std::time::Duration;
 
     #[test]

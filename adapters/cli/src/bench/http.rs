@@ -3,7 +3,9 @@
 use bytes::{Buf as _, BytesMut};
 use std::io;
 use std::net::SocketAddr;
+use tenure_core::time::HostTime;
 use tenure_core::token::ApiKey;
+use tenure_rt::clock;
 use tenure_rt::net::{Dialer, Stream};
 
 /// A connection with one request at a time.
@@ -31,9 +33,8 @@ impl Conn {
     pub(super) async fn ask(&mut self, request: &[&str]) -> io::Result<String> {
         self.say(request).await?;
         let head = self.head().await?;
-        let length = head
-            .lines()
-            .find_map(|line| line.strip_prefix("content-length:"));
+        let mut lines = head.lines();
+        let length = lines.find_map(|line| line.strip_prefix("content-length:"));
         let length: Option<usize> = length.and_then(|text| text.trim().parse().ok());
         let length = length.ok_or_else(|| unexpected(&head))?;
         while self.input.len() < length {
@@ -104,19 +105,15 @@ impl Client {
         })
     }
 
-    /// Takes the lock. Returns its token.
-    pub(super) async fn acquire(&mut self) -> io::Result<String> {
-        let body = self.conn.ask(&[&self.acquire]).await?;
-        text_of(&body, "token")
-    }
-
-    pub(super) async fn release(&mut self, token: &str) -> io::Result<()> {
-        let proof = ["Lock-Token: ", token, "\r\n\r\n"].concat();
+    /// Takes and releases the client's lock. Returns the time at which it held the lock.
+    pub(super) async fn cycle(&mut self) -> io::Result<HostTime> {
+        let token = text_of(&self.conn.ask(&[&self.acquire]).await?, "token")?;
+        let held = clock::now();
+        let proof = ["Lock-Token: ", &token, "\r\n\r\n"].concat();
         let body = self.conn.ask(&[&self.release, &proof]).await?;
-        if body.contains("\"already\":false") {
-            Ok(())
-        } else {
-            Err(unexpected(&body))
+        match body.contains("\"already\":false") {
+            true => Ok(held),
+            false => Err(unexpected(&body)),
         }
     }
 }

@@ -4,37 +4,27 @@
 use bytes::BytesMut;
 use std::io;
 use std::net::SocketAddr;
-use std::time::Duration;
-use tenure_core::ids::{Fence, RequestId, RequestSeq, SessionId};
+use tenure_core::ids::{RequestId, RequestSeq, SessionId};
 use tenure_core::machine::answer::Answer;
 use tenure_core::machine::command::{self, Life, Mode};
 use tenure_core::machine::key::Key;
 use tenure_core::machine::parts::Parts;
-use tenure_core::node::input::{Ask, Proof, Token};
+use tenure_core::node::input::{Ask, Proof};
+use tenure_core::time::HostTime;
 use tenure_core::token::ApiKey;
 use tenure_core::wire::client::{ClientConnection, ServerMessage};
+use tenure_rt::clock;
 use tenure_rt::net::{Dialer, Stream};
 
 /// Longer than any run.
-const SESSION_TTL: Duration = Duration::from_secs(3600);
+const SESSION_TTL_MS: u64 = 3_600_000;
 /// How long a client waits for a contended lock.
-const WAIT: Duration = Duration::from_secs(600);
+const WAIT_MS: u64 = 600_000;
 
 pub(super) struct Client {
-    stream: Stream,
-    caller: ClientConnection,
-    input: BytesMut,
-    output: BytesMut,
+    conn: Conn,
     acquire: Ask,
     key: Key,
-    session: SessionId,
-    seq: u64,
-}
-
-/// The proof that the release needs.
-pub(super) struct Grant {
-    fence: Fence,
-    token: Token,
 }
 
 impl Client {
@@ -48,67 +38,55 @@ impl Client {
         path: &str,
     ) -> io::Result<Self> {
         let key = Key::from_path(path).map_err(io::Error::other)?;
-        let mut client = Self::connect_only(dialer, endpoint, key).await?;
+        let mut conn = Conn::connect(dialer, endpoint).await?;
         if !api_key.is_empty() {
-            let output = &mut client.output;
-            client
-                .caller
-                .authenticate(RequestId::new(1), api_key, output);
-            match client.answer().await? {
+            let id = RequestId::new(1);
+            conn.caller.authenticate(id, api_key, &mut conn.output);
+            match conn.answer().await? {
                 ServerMessage::Authenticated { .. } => {}
                 word => return Err(unexpected(&word)),
             }
         }
         let open = Ask::OpenSession {
-            ttl_ms: u64::try_from(SESSION_TTL.as_millis()).map_err(io::Error::other)?,
+            ttl_ms: SESSION_TTL_MS,
             identifier: bytes::Bytes::new(),
             threads: false,
             grace_ms: None,
         };
-        let id = RequestId::new(1);
-        let output = &mut client.output;
-        client.caller.ask(id, &command::Client::None, &open, output);
-        match client.answer().await? {
+        conn.session = match conn.ask(&open).await? {
             ServerMessage::Decided {
                 answer: Answer::SessionOpened { session, .. },
                 ..
-            } => client.session = session,
+            } => Some(session),
             word => return Err(unexpected(&word)),
-        }
-        Ok(client)
-    }
-
-    /// Connects without opening a session.
-    async fn connect_only(dialer: &Dialer, endpoint: SocketAddr, key: Key) -> io::Result<Self> {
-        let mut client = Self {
-            stream: dialer.connect(endpoint).await?,
-            caller: ClientConnection::default(),
-            input: BytesMut::new(),
-            output: BytesMut::new(),
-            acquire: take(key.clone())?,
-            key,
-            session: SessionId::new(0),
-            seq: 0,
         };
-        let first = client.hear().await?;
-        if !matches!(first, ServerMessage::Hello { .. }) {
-            return Err(unexpected(&first));
-        }
-        Ok(client)
+        let acquire = take(key.clone());
+        Ok(Self { conn, acquire, key })
     }
 
-    pub(super) async fn acquire(&mut self) -> io::Result<Grant> {
-        let (id, known) = self.next();
-        self.caller.ask(id, &known, &self.acquire, &mut self.output);
-        match self.answer().await? {
+    /// Takes and releases the client's lock. Returns the time at which it held the lock.
+    pub(super) async fn cycle(&mut self) -> io::Result<HostTime> {
+        let (fence, token) = match self.conn.ask(&self.acquire).await? {
             ServerMessage::Decided {
                 answer: Answer::Granted(grant),
                 token: Some(token),
                 ..
-            } => Ok(Grant {
-                fence: grant.fence,
-                token,
-            }),
+            } => (grant.fence, token),
+            word => return Err(unexpected(&word)),
+        };
+        let held = clock::now();
+        let release = Ask::release(Proof {
+            key: self.key.clone(),
+            fence,
+            session: self.conn.session,
+            token,
+            bound: None,
+        });
+        match self.conn.ask(&release).await? {
+            ServerMessage::Decided {
+                answer: Answer::Released { already: false, .. },
+                ..
+            } => Ok(held),
             word => Err(unexpected(&word)),
         }
     }
@@ -116,9 +94,7 @@ impl Client {
     /// Takes another lock and keeps it.
     pub(super) async fn hold(&mut self, path: &str) -> io::Result<()> {
         let key = Key::from_path(path).map_err(io::Error::other)?;
-        let (id, known) = self.next();
-        self.caller.ask(id, &known, &take(key)?, &mut self.output);
-        match self.answer().await? {
+        match self.conn.ask(&take(key)).await? {
             ServerMessage::Decided {
                 answer: Answer::Granted(_),
                 ..
@@ -126,35 +102,49 @@ impl Client {
             word => Err(unexpected(&word)),
         }
     }
+}
 
-    pub(super) async fn release(&mut self, grant: Grant) -> io::Result<()> {
-        let (id, known) = self.next();
-        let proof = Proof {
-            key: self.key.clone(),
-            fence: grant.fence,
-            session: Some(self.session),
-            token: grant.token,
-            bound: None,
+/// A connection with one request at a time.
+struct Conn {
+    stream: Stream,
+    caller: ClientConnection,
+    input: BytesMut,
+    output: BytesMut,
+    session: Option<SessionId>,
+    /// The number of the last request in the session.
+    seq: u64,
+}
+
+impl Conn {
+    async fn connect(dialer: &Dialer, endpoint: SocketAddr) -> io::Result<Self> {
+        let mut conn = Self {
+            stream: dialer.connect(endpoint).await?,
+            caller: ClientConnection::default(),
+            input: BytesMut::new(),
+            output: BytesMut::new(),
+            session: None,
+            seq: 0,
         };
-        let release = Ask::release(proof);
-        self.caller.ask(id, &known, &release, &mut self.output);
-        match self.answer().await? {
-            ServerMessage::Decided {
-                answer: Answer::Released { already: false, .. },
-                ..
-            } => Ok(()),
+        match conn.hear().await? {
+            ServerMessage::Hello { .. } => Ok(conn),
             word => Err(unexpected(&word)),
         }
     }
 
-    fn next(&mut self) -> (RequestId, command::Client) {
-        self.seq += 1;
-        let known = command::Client::Session {
-            id: self.session,
-            seq: RequestSeq::new(self.seq),
-            done_through: RequestSeq::new(self.seq - 1),
-        };
-        (RequestId::new(self.seq.into()), known)
+    /// Sends a request, in the session if there is one. Returns its last answer.
+    async fn ask(&mut self, ask: &Ask) -> io::Result<ServerMessage> {
+        let (mut id, mut client) = (RequestId::new(1), command::Client::None);
+        if let Some(session) = self.session {
+            self.seq += 1;
+            id = RequestId::new(self.seq.into());
+            client = command::Client::Session {
+                id: session,
+                seq: RequestSeq::new(self.seq),
+                done_through: RequestSeq::new(self.seq - 1),
+            };
+        }
+        self.caller.ask(id, &client, ask, &mut self.output);
+        self.answer().await
     }
 
     /// Reads the last answer to the request.
@@ -186,28 +176,18 @@ impl Client {
 
 /// The last log position that a server has applied, asked on a separate connection.
 pub(super) async fn applied(endpoint: SocketAddr) -> io::Result<u64> {
-    let mut client = Client::connect_only(
-        &Dialer::PLAIN,
-        endpoint,
-        Key::from_path("bench/applied").map_err(io::Error::other)?,
-    )
-    .await?;
-    let id = RequestId::new(1);
-    let output = &mut client.output;
-    client
-        .caller
-        .ask(id, &command::Client::None, &Ask::Servers, output);
-    match client.answer().await? {
+    let mut conn = Conn::connect(&Dialer::PLAIN, endpoint).await?;
+    match conn.ask(&Ask::Servers).await? {
         ServerMessage::Servers { applied, .. } => Ok(applied.get()),
         word => Err(unexpected(&word)),
     }
 }
 
-fn take(key: Key) -> io::Result<Ask> {
-    Ok(Ask::Acquire(command::Acquire {
-        wait_ms: u64::try_from(WAIT.as_millis()).map_err(io::Error::other)?,
+fn take(key: Key) -> Ask {
+    Ask::Acquire(command::Acquire {
+        wait_ms: WAIT_MS,
         ..command::Acquire::of(Parts::one(key, Mode::Exclusive), Life::Session)
-    }))
+    })
 }
 
 fn unexpected(word: &ServerMessage) -> io::Error {

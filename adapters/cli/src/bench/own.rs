@@ -1,39 +1,39 @@
 //! The servers that a bench starts: processes on loopback, with files in a temporary folder.
 
-use super::Bench;
 use super::native::Client;
 use super::usage::Usage;
+use super::{Bench, Speaks};
 use crate::exit::{Code, Exit};
-use crate::serve::{make_shared_key, member_data};
+use crate::several::{DevServers, make_shared_key};
 use rustix::process::{Pid, Signal, kill_process};
 use std::cell::Cell;
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::path::PathBuf;
+use std::process::Child;
 use std::sync::mpsc;
 use std::time::Duration;
 use tenure_core::token::ApiKey;
 use tenure_rt::clock;
 use tenure_rt::net::Dialer;
 use tenure_server::Root;
-use tenure_server::settings::Settings;
 
 /// How long a server may take to answer or to report its state.
 pub(super) const PATIENCE: Duration = Duration::from_secs(20);
 
 /// Running servers. Dropping this ends them and removes their files.
 pub(super) struct Own {
-    servers: Vec<Server>,
-    folder: Folder,
-    port: u16,
+    pub(super) servers: Vec<Server>,
+    dev: DevServers,
+    _folder: Folder,
     /// How clients connect to the servers.
-    dialer: Dialer,
+    pub(super) dialer: Dialer,
     /// The time from the start of the first process to the first lock.
     pub(super) cold_start: Duration,
 }
 
-struct Server {
+pub(super) struct Server {
+    member: u16,
     process: Process,
     said: mpsc::Receiver<String>,
     /// Whether the server last reported that it leads.
@@ -51,77 +51,62 @@ impl Own {
         Self::start_as(bench, false).await
     }
 
-    /// Starts servers that speak TLS.
-    pub(super) async fn start_with_tls(bench: &Bench) -> Result<Self, Exit> {
-        Self::start_as(bench, true).await
-    }
-
-    async fn start_as(bench: &Bench, has_tls: bool) -> Result<Self, Exit> {
-        let name = if has_tls {
-            "tenure-bench-tls"
-        } else {
-            "tenure-bench"
-        };
-        let folder = Folder(bench.data.join(format!("{name}-{}", std::process::id())));
+    /// Starts servers with or without TLS.
+    pub(super) async fn start_as(bench: &Bench, tls: bool) -> Result<Self, Exit> {
+        let name = if tls { "bench-tls" } else { "bench" };
+        let name = format!("tenure-{name}-{}", std::process::id());
+        let folder = Folder(bench.data.join(name));
         make_shared_key(&folder.0)?;
-        let port = free_ports(bench.servers).ok_or_else(|| {
-            let message = "no free ports on 127.0.0.1 between 20000 and 30000";
-            Exit::new(Code::System, message)
-        })?;
-        let dialer = match has_tls {
-            true => Root::open(&folder.0).map_err(system)?.dialer,
+        let no_ports = || Exit::system("no free ports on 127.0.0.1 between 20000 and 30000");
+        let dev = DevServers {
+            data: folder.0.clone(),
+            port: free_ports(bench.servers).ok_or_else(no_ports)?,
+            count: bench.servers,
+            tls,
+        };
+        let dialer = match tls {
+            true => Root::open(&folder.0).map_err(Exit::system)?.dialer,
             false => Dialer::PLAIN,
         };
         let begin = clock::now();
         let mut own = Self {
             dialer,
             servers: Vec::new(),
-            folder,
-            port,
+            dev,
+            _folder: folder,
             cold_start: Duration::ZERO,
         };
         for member in 1..=bench.servers {
-            let server = Server::start((&own.folder.0, has_tls), bench.servers, member, port);
-            own.servers.push(server.map_err(system)?);
+            own.servers.push(Server::start(&own.dev, member)?);
         }
         for server in &own.servers {
             let knows = |line: &str| line == "leads" || line.starts_with("follows");
             server.hear(|line| knows(line).then_some(()))?;
         }
-        let at = own.endpoints(false)[0];
+        let at = own.endpoints(Speaks::Native)[0];
         let by = (&own.dialer, &ApiKey::default());
-        let mut first = Client::connect_by(by, at, "bench/first")
-            .await
-            .map_err(no_service)?;
-        let grant = first.acquire().await.map_err(no_service)?;
-        own.cold_start = clock::now().since(begin);
-        first.release(grant).await.map_err(no_service)?;
+        let silent = |error| Exit::new(Code::NoService, error);
+        let first = Client::connect_by(by, at, "bench/first").await;
+        let held = first.map_err(silent)?.cycle().await.map_err(silent)?;
+        own.cold_start = held.since(begin);
         Ok(own)
-    }
-
-    pub(super) const fn dialer(&self) -> &Dialer {
-        &self.dialer
     }
 
     pub(super) const fn count(&self) -> usize {
         self.servers.len()
     }
 
-    /// The addresses of the servers, for HTTP or for native clients.
-    pub(super) fn endpoints(&self, is_http: bool) -> Vec<SocketAddr> {
-        let count = u16::try_from(self.servers.len()).unwrap_or(u16::MAX);
-        let members = (1..=count).map(|member| {
-            let settings = Settings::dev_member(&self.folder.0, self.port, member, count, None);
-            let listed = settings.member();
-            if is_http {
-                listed.http.clone()
-            } else {
-                listed.client.clone()
-            }
+    /// The addresses of the servers for clients of this protocol.
+    pub(super) fn endpoints(&self, speaks: Speaks) -> Vec<SocketAddr> {
+        let members = (1..=self.dev.count).map(|member| {
+            let settings = self.dev.settings(member);
+            let address = match speaks {
+                Speaks::Native => &settings.member().client,
+                Speaks::Http | Speaks::Etcd => &settings.member().http,
+            };
+            address.parse().expect("development servers have numbers")
         });
-        members
-            .map(|address| address.parse().expect("development servers have numbers"))
-            .collect()
+        members.collect()
     }
 
     /// Waits until a server reports that it leads. Returns its index, from 0.
@@ -133,46 +118,20 @@ impl Own {
             }
             clock::sleep(Duration::from_millis(5)).await;
         }
-        Err(system("no server leads"))
+        Err(Exit::system("no server leads"))
     }
 
-    /// Kills a server with SIGKILL. The process is gone when this returns, or shortly afterwards.
-    pub(super) fn kill(&mut self, place: usize) -> Result<(), Exit> {
-        self.servers[place].process.0.kill().map_err(system)
-    }
-
-    /// Starts a killed server again, and blocks this thread until the server follows a leader.
-    pub(super) fn start_again(&mut self, place: usize) -> Result<(), Exit> {
-        self.start_one(place)?;
-        self.servers[place].follows()
-    }
-
-    /// Starts a killed server again.
-    pub(super) fn start_one(&mut self, place: usize) -> Result<(), Exit> {
-        let count = u16::try_from(self.servers.len()).map_err(system)?;
-        let member = u16::try_from(place + 1).map_err(system)?;
-        let server = Server::start((&self.folder.0, false), count, member, self.port);
-        self.servers[place] = server.map_err(system)?;
+    /// Starts a killed server again. Does not wait for it.
+    pub(super) fn restart(&mut self, place: usize) -> Result<(), Exit> {
+        self.servers[place] = Server::start(&self.dev, self.servers[place].member)?;
         Ok(())
-    }
-
-    /// Stops a process with SIGSTOP: it does not run, but its connections stay.
-    pub(super) fn stop(&self, place: usize) -> Result<(), Exit> {
-        self.servers[place].signal(Signal::STOP)
-    }
-
-    /// Continues a stopped server, and waits until it follows a leader.
-    pub(super) fn go_on(&self, place: usize) -> Result<(), Exit> {
-        self.servers[place].signal(Signal::CONT)?;
-        self.servers[place].follows()
     }
 
     /// The slots of the snapshots that a server has.
     pub(super) fn snapshots(&self, place: usize) -> io::Result<Vec<u64>> {
-        let member = u16::try_from(place + 1).map_err(io::Error::other)?;
-        let folder = member_data(&self.folder.0, member).join("snap");
+        let data = self.dev.settings(self.servers[place].member).data;
         let mut slots = Vec::new();
-        for entry in std::fs::read_dir(folder)? {
+        for entry in std::fs::read_dir(data.join("snap"))? {
             let name = entry?.file_name();
             let slot = name.to_str().and_then(|name| name.split_once('-'));
             slots.extend(slot.and_then(|(slot, _)| slot.parse::<u64>().ok()));
@@ -191,34 +150,14 @@ impl Own {
 }
 
 impl Server {
-    fn start(
-        (folder, has_tls): (&Path, bool),
-        servers: u16,
-        member: u16,
-        port: u16,
-    ) -> io::Result<Self> {
-        let mut child = Command::new("/proc/self/exe")
-            .args(["serve", "--dev", "--attached"])
-            .args(["--servers", &servers.to_string()])
-            .args(["--member", &member.to_string()])
-            .args(["--port", &port.to_string()])
-            .args(has_tls.then_some("--tls"))
-            .arg("--data")
-            .arg(folder)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()?;
-        let stdout = child.stdout.take();
+    fn start(dev: &DevServers, member: u16) -> io::Result<Self> {
+        let mut child = dev.command(member).spawn()?;
+        let stdout = BufReader::new(child.stdout.take().expect("standard output is a pipe"));
         let (tell, said) = mpsc::sync_channel(1024);
-        std::thread::spawn(move || {
-            let lines = stdout.map(|stdout| BufReader::new(stdout).lines());
-            for line in lines.into_iter().flatten().map_while(Result::ok) {
-                if tell.send(line).is_err() {
-                    return;
-                }
-            }
-        });
+        let mut lines = stdout.lines().map_while(Result::ok);
+        std::thread::spawn(move || lines.try_for_each(|line| tell.send(line)));
         Ok(Self {
+            member,
             process: Process(child),
             said,
             leads: Cell::new(false),
@@ -228,9 +167,8 @@ impl Server {
     /// Reads the server's reports until `find` returns a value.
     fn hear<T>(&self, find: impl Fn(&str) -> Option<T>) -> Result<T, Exit> {
         loop {
-            let line = self.said.recv_timeout(PATIENCE).map_err(|_| {
-                Exit::new(Code::System, "a server that was started does not answer")
-            })?;
+            let silent = |_| Exit::system("a server that was started does not answer");
+            let line = self.said.recv_timeout(PATIENCE).map_err(silent)?;
             self.note(&line);
             if let Some(found) = find(&line) {
                 return Ok(found);
@@ -251,23 +189,24 @@ impl Server {
         self.leads.get()
     }
 
-    fn follows(&self) -> Result<(), Exit> {
+    /// Blocks this thread until the server follows a leader.
+    pub(super) fn follows(&self) -> Result<(), Exit> {
         self.hear(|line| line.starts_with("follows").then_some(()))
     }
 
-    fn signal(&self, signal: Signal) -> Result<(), Exit> {
-        kill_process(Pid::from_child(&self.process.0), signal).map_err(system)
+    pub(super) fn signal(&self, signal: Signal) -> Result<(), Exit> {
+        kill_process(Pid::from_child(&self.process.0), signal).map_err(Exit::system)
     }
 
     fn usage(&self) -> Result<Usage, Exit> {
-        let mut stdin = self.process.0.stdin.as_ref();
-        let asked = stdin.as_mut().map(|stdin| stdin.write_all(b"counters\n"));
-        asked.transpose().map_err(system)?;
+        if let Some(mut stdin) = self.process.0.stdin.as_ref() {
+            stdin.write_all(b"counters\n")?;
+        }
         let syncs = self.hear(|line| {
             let rest = line.strip_prefix("counters syncs ")?;
             rest.split(' ').next()?.parse().ok()
         })?;
-        Usage::of(self.process.0.id(), syncs).map_err(system)
+        Ok(Usage::of(self.process.0.id(), syncs)?)
     }
 }
 
@@ -300,12 +239,4 @@ pub(super) fn free_ports(servers: u16) -> Option<u16> {
             })
         })
     })
-}
-
-fn system(error: impl std::fmt::Display) -> Exit {
-    Exit::new(Code::System, error)
-}
-
-fn no_service(error: impl std::fmt::Display) -> Exit {
-    Exit::new(Code::NoService, error)
 }

@@ -1,7 +1,7 @@
 //! The result of a bench, as a table and as JSON.
 
-use super::Counted;
-use std::fmt::Write as _;
+use super::{Counted, Outcome};
+use crate::print::joined;
 use std::time::Duration;
 
 /// Durations, in microseconds.
@@ -30,8 +30,8 @@ impl Samples {
 
     /// The duration that this many of a thousand acquires did not exceed. The samples must be
     /// sorted.
-    pub(super) fn acquire_us(&self, share: usize) -> u32 {
-        permille(&self.acquires, share)
+    pub(super) fn acquire_ms(&self, share: usize) -> f64 {
+        f64::from(permille(&self.acquires, share)) / 1000.0
     }
 
     pub(super) fn count(&self) -> u32 {
@@ -57,18 +57,17 @@ pub(super) struct Report {
 
 impl Report {
     fn fields(&self) -> Vec<(&'static str, String)> {
-        let Counted {
-            took,
-            samples,
-            usage,
-        } = &self.counted;
+        let (samples, usage) = (&self.counted.samples, &self.counted.usage);
+        let seconds = self.counted.took.as_secs_f64();
         let (acquires, cycles) = (&samples.acquires, &samples.cycles);
         let count = f64::from(samples.count().max(1));
-        let per_cycle = |total: u64| to_f64(total) / count;
+        let rate = f64::from(samples.count()) / seconds;
+        let cpu = usage.cpu.as_secs_f64() * 1000.0 / count;
+        let disk_bytes = usage.disk_bytes as f64 / count;
         let ops_per_sync = match usage.syncs {
             0 => 0.0,
             // Each server syncs the operations of all clients.
-            syncs => 2.0 * count * to_f64(self.servers as u64) / to_f64(syncs),
+            syncs => 2.0 * count * self.servers as f64 / syncs as f64,
         };
         let word = |text: &str| format!("\"{text}\"");
         let mut fields = vec![
@@ -76,27 +75,18 @@ impl Report {
             ("clients", self.clients.to_string()),
             ("protocol", word(self.protocol)),
             ("mode", word(self.mode)),
-            ("seconds", format!("{:.3}", took.as_secs_f64())),
+            ("seconds", format!("{seconds:.3}")),
             ("cycles", samples.count().to_string()),
-            (
-                "cycles_per_s",
-                format!("{:.1}", f64::from(samples.count()) / took.as_secs_f64()),
-            ),
+            ("cycles_per_s", format!("{rate:.1}")),
             ("p50_us", permille(acquires, 500).to_string()),
             ("p99_us", permille(acquires, 990).to_string()),
             ("p999_us", permille(acquires, 999).to_string()),
             ("cycle_p50_us", permille(cycles, 500).to_string()),
             ("cycle_p99_us", permille(cycles, 990).to_string()),
-            (
-                "server_cpu_s_per_1000",
-                format!("{:.5}", usage.cpu.as_secs_f64() * 1000.0 / count),
-            ),
+            ("server_cpu_s_per_1000", format!("{cpu:.5}")),
             ("syncs", usage.syncs.to_string()),
             ("ops_per_sync", format!("{ops_per_sync:.2}")),
-            (
-                "disk_bytes_per_cycle",
-                format!("{:.0}", per_cycle(usage.disk_bytes)),
-            ),
+            ("disk_bytes_per_cycle", format!("{disk_bytes:.0}")),
             ("rss_bytes", usage.rss_bytes.to_string()),
         ];
         if let Some(cold_start) = self.cold_start {
@@ -105,38 +95,26 @@ impl Report {
         }
         fields
     }
+}
 
-    /// The result as one line of JSON.
-    pub(super) fn json(&self) -> String {
-        let fields: Vec<String> = self
-            .fields()
-            .iter()
-            .map(|(name, value)| format!("\"{name}\":{value}"))
-            .collect();
-        format!("{{{}}}\n", fields.join(","))
+impl Outcome for Report {
+    fn json(&self) -> String {
+        let fields = self.fields().into_iter();
+        let fields = fields.map(|(name, value)| format!("\"{name}\":{value}"));
+        format!("{{{}}}\n", joined(fields, ","))
     }
 
     /// The result as a table with a line for each number.
-    pub(super) fn table(&self) -> String {
-        let mut text = String::new();
-        for (name, value) in self.fields() {
-            writeln!(text, "{name:<22} {value}").expect("writing to a string does not fail");
-        }
-        text
+    fn table(&self) -> String {
+        let line = |(name, value)| format!("{name:<22} {value}\n");
+        self.fields().into_iter().map(line).collect()
     }
-}
-
-#[expect(
-    clippy::cast_precision_loss,
-    reason = "a measurement of more than 2^53 bytes may be off by one"
-)]
-const fn to_f64(number: u64) -> f64 {
-    number as f64
 }
 
 #[cfg(test)]
 mod tests {
     use super::{Counted, Report, Samples, permille};
+    use crate::bench::Outcome as _;
     use crate::bench::usage::Usage;
     use std::time::Duration;
 

@@ -3,7 +3,7 @@
 
 use super::own::Own;
 use super::turns::{ROUNDS, Turns};
-use super::{Bench, Counted, Speaks, count, no_service, system};
+use super::{Bench, Counted, Speaks, count, no_service};
 use crate::exit::Exit;
 
 /// How many handshakes are measured for each second that is counted.
@@ -11,7 +11,7 @@ const HANDSHAKES_A_SECOND: f64 = 200.0;
 
 pub(super) async fn measure(bench: &Bench) -> Result<Turns, Exit> {
     let plain = Own::start(bench).await?;
-    let own = Own::start_with_tls(bench).await?;
+    let own = Own::start_as(bench, true).await?;
     let speaks = Speaks::of(bench);
     let mut rounds = Vec::new();
     for _ in 0..ROUNDS {
@@ -23,6 +23,7 @@ pub(super) async fn measure(bench: &Bench) -> Result<Turns, Exit> {
         all.sort_unstable();
         all[ROUNDS / 2]
     });
+    let handshake = handshake_ns(&own, bench.seconds).await?;
     Ok(Turns {
         clients: bench.clients,
         sides: ["no TLS", "TLS"],
@@ -31,10 +32,7 @@ pub(super) async fn measure(bench: &Bench) -> Result<Turns, Exit> {
             ("cpu_ns_a_cycle", without),
             ("cpu_ns_a_cycle_tls", with),
             ("cpu_percent", 100 * with / without.max(1)),
-            (
-                "cpu_ns_a_handshake",
-                handshake_ns(&own, bench.seconds).await?,
-            ),
+            ("cpu_ns_a_handshake", handshake),
         ],
     })
 }
@@ -47,11 +45,11 @@ fn cpu_ns(counted: &Counted) -> u64 {
 
 async fn handshake_ns(own: &Own, seconds: f64) -> Result<u64, Exit> {
     let handshakes = (seconds * HANDSHAKES_A_SECOND).max(1.0) as u32;
-    let at = own.endpoints(false)[0];
+    let at = own.endpoints(Speaks::Native)[0];
     let before = own.usage()?;
     for _ in 0..handshakes {
-        drop(own.dialer().connect(at).await.map_err(no_service)?);
+        drop(own.dialer.connect(at).await.map_err(no_service)?);
     }
     let took = own.usage()?.since(&before).cpu / handshakes;
-    u64::try_from(took.as_nanos()).map_err(system)
+    u64::try_from(took.as_nanos()).map_err(Exit::system)
 }

@@ -1,7 +1,6 @@
 //! Measures two sides in turn, so that other load on the machine affects both alike.
 
-use super::Counted;
-use std::fmt::Write as _;
+use super::{Counted, Outcome};
 
 /// How often each side is measured.
 pub(super) const ROUNDS: usize = 5;
@@ -19,7 +18,7 @@ pub(super) struct Turns {
 const FIGURES: [&str; 3] = ["cycles_per_s", "p50_ms", "p99_ms"];
 
 fn figures(counted: &Counted) -> [f64; 3] {
-    let ms = |permille| f64::from(counted.samples.acquire_us(permille)) / 1000.0;
+    let ms = |permille| counted.samples.acquire_ms(permille);
     let rate = f64::from(counted.samples.count()) / counted.took.as_secs_f64();
     [rate, ms(500), ms(990)]
 }
@@ -43,41 +42,30 @@ impl Turns {
             (name, [median(of(0)), median(of(1)), median(ratios)])
         })
     }
+}
 
-    /// The result as one line of JSON.
-    pub(super) fn json(&self) -> String {
+impl Outcome for Turns {
+    fn json(&self) -> String {
         let [first, second] = self.sides.map(|side| side.replace(' ', "_"));
-        let mut text = format!(
-            "{{\"clients\":{},\"rounds\":{}",
-            self.clients,
-            self.rounds.len()
-        );
+        let (clients, rounds) = (self.clients, self.rounds.len());
+        let mut text = format!("{{\"clients\":{clients},\"rounds\":{rounds}");
         for (name, [one, other, ratio]) in self.medians() {
-            write!(
-                text,
+            text += &format!(
                 ",\"{name}\":{{\"{first}\":{one:.3},\"{second}\":{other:.3},\"ratio\":{ratio:.3}}}"
-            )
-            .expect("a string takes everything");
+            );
         }
         for (name, value) in &self.beside {
-            write!(text, ",\"{name}\":{value}").expect("a string takes everything");
+            text += &format!(",\"{name}\":{value}");
         }
         text + "}\n"
     }
 
     /// The result as a table: each round, the medians, and further results.
-    pub(super) fn table(&self) -> String {
-        let mut text = format!("{:<24}", "");
-        for name in FIGURES {
-            write!(text, "{name:>14}").expect("a string takes everything");
-        }
-        text.push('\n');
-        let mut line = |name: &str, figures: [f64; 3]| {
-            write!(text, "{name:<24}").expect("a string takes everything");
-            for figure in figures {
-                write!(text, "{figure:>14.2}").expect("a string takes everything");
-            }
-            text.push('\n');
+    fn table(&self) -> String {
+        let [rate, p50, p99] = FIGURES;
+        let mut text = format!("{:<24}{rate:>14}{p50:>14}{p99:>14}\n", "");
+        let mut line = |name: &str, [rate, p50, p99]: [f64; 3]| {
+            text += &format!("{name:<24}{rate:>14.2}{p50:>14.2}{p99:>14.2}\n");
         };
         for round in &self.rounds {
             for (side, counted) in self.sides.iter().zip(round) {
@@ -94,7 +82,7 @@ impl Turns {
             line(name, std::array::from_fn(|figure| medians[figure].1[at]));
         }
         for (name, value) in &self.beside {
-            writeln!(text, "{name:<24}{value:>14}").expect("a string takes everything");
+            text += &format!("{name:<24}{value:>14}\n");
         }
         text
     }
@@ -104,6 +92,7 @@ impl Turns {
 mod tests {
     use super::Turns;
     use crate::bench::Counted;
+    use crate::bench::Outcome as _;
     use crate::bench::report::Samples;
     use crate::bench::usage::Usage;
     use std::time::Duration;

@@ -1,12 +1,12 @@
 //! Collects the state of a running cluster.
 
+use super::Check;
 use super::judged::{Found, QUORUM_ONLY, judge};
-use super::{Check, State};
 use crate::args::{DEFAULT_ENDPOINTS, Service};
 use crate::cluster::Servers;
 use crate::exit::Exit;
 use crate::reach::{self, Heard};
-use crate::web::{self, Ask};
+use crate::web;
 use serde::Deserialize;
 use serde_json::Value;
 use std::net::SocketAddr;
@@ -105,32 +105,25 @@ pub(super) async fn checks(service: &Service) -> Vec<Check> {
     };
     let addresses = known.servers.iter().map(|server| server.http.clone());
     let addresses: Vec<_> = addresses.collect();
-    match ask(service, &addresses).await {
-        Ok(found) => {
-            let mut checks = judge(&found);
-            checks.extend(endpoints(service, &heard, &found.servers).await);
-            checks
-        }
-        Err(exit) => vec![Check::found(
-            State::Wrong,
-            "servers",
-            "no server answers over HTTP",
-            exit.message,
-            "run this command on a machine that reaches the HTTP ports of the servers, with --root or as a user with `read *` in all zones",
-        )],
-    }
+    let found = match ask(service, &addresses).await {
+        Ok(found) => found,
+        Err(exit) => return vec![Check::wrong("servers", "no server answers over HTTP")
+            .cause(exit.message)
+            .fix("run this command on a machine that reaches the HTTP ports of the servers, with --root or as a user with `read *` in all zones")],
+    };
+    [
+        judge(&found),
+        endpoints(service, &heard, &found.servers).await,
+    ]
+    .concat()
 }
 
 /// The result for an endpoint without an answer, if no other endpoint answers either.
 fn silent(heard: &Heard) -> Option<Check> {
     let error = heard.answer.as_ref().err()?;
-    Some(Check::found(
-        State::Wrong,
-        GROUP,
-        format!("no server answers at {}", heard.endpoint),
-        error,
-        "start it, or set --endpoints (TENURE_ENDPOINTS) to the servers' addresses for native clients",
-    ))
+    Some(Check::wrong(GROUP, format!("no server answers at {}", heard.endpoint))
+        .cause(error)
+        .fix("start it, or set --endpoints (TENURE_ENDPOINTS) to the servers' addresses for native clients"))
 }
 
 async fn ask(service: &Service, addresses: &[String]) -> Result<Found, Exit> {
@@ -162,14 +155,10 @@ async fn ask(service: &Service, addresses: &[String]) -> Result<Found, Exit> {
 
 /// The first answer of a server. Null if none answers.
 async fn told(servers: &Servers, path: &str) -> Value {
-    let up = servers
-        .servers
-        .iter()
-        .filter(|server| server.status.is_some());
+    let all = servers.servers.iter();
+    let up = all.filter(|server| server.status.is_some());
     let up: Vec<String> = up.map(|server| server.http.clone()).collect();
-    let until = clock::now().plus(PATIENCE);
-    let answer = web::ask_first(&up, until, &Ask::get(path)).await;
-    answer.unwrap_or_default()
+    web::get_at(&up, PATIENCE, path).await.unwrap_or_default()
 }
 
 /// Servers that listen for their peers at another address than the configuration says.
@@ -200,11 +189,7 @@ async fn endpoints(service: &Service, heard: &[Heard], servers: &Servers) -> Vec
         let member = members.iter().find(is_here).map(|(id, _)| *id);
         checks.extend(endpoint(one, member, servers, is_default));
     }
-    if checks.is_empty() {
-        let what = "the servers answer at the configured endpoints";
-        checks.push(Check::good(GROUP, what));
-    }
-    checks
+    Check::good(GROUP, "the servers answer at the configured endpoints").unless(checks)
 }
 
 /// The problem of an endpoint, if any. `member` is the member at this endpoint.
@@ -233,7 +218,7 @@ fn endpoint(
         ),
         (Ok(_) | Err(_), _) => return None,
     };
-    Some(Check::found(State::Wrong, GROUP, what, why, act))
+    Some(Check::wrong(GROUP, what).cause(why).fix(act))
 }
 
 fn takes_clients(servers: &Servers, id: u64) -> bool {
@@ -250,12 +235,10 @@ fn shares(known: &tenure_client::Servers, servers: &Servers) -> bool {
 
 /// The members of this cluster, with their addresses for native clients.
 async fn members(heard: &[Heard], servers: &Servers) -> Vec<(u64, Vec<SocketAddr>)> {
-    let known = heard.iter().filter_map(|one| one.answer.as_ref().ok());
-    let Some(known) = known.into_iter().find(|known| shares(known, servers)) else {
-        return Vec::new();
-    };
+    let mut known = heard.iter().filter_map(|one| one.answer.as_ref().ok());
+    let known = known.find(|known| shares(known, servers));
     let mut members = Vec::new();
-    for member in &known.servers {
+    for member in known.iter().flat_map(|known| &known.servers) {
         members.push((member.node.get(), addresses(&member.client).await));
     }
     members

@@ -3,6 +3,7 @@
 use super::asked::{Config, Lock, User};
 use super::{Check, State};
 use crate::cluster::{Servers, Status};
+use crate::print::joined;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -30,11 +31,8 @@ pub(super) struct Found {
 }
 
 pub(super) fn judge(found: &Found) -> Vec<Check> {
-    let mut checks = servers::judge(found);
-    checks.extend(quorum::judge(found));
-    checks.extend(shared::judge(found));
-    checks.extend(disks::judge(&found.servers));
-    checks
+    let parts = [servers::judge, quorum::judge, shared::judge, disks::judge];
+    parts.iter().flat_map(|judge| judge(found)).collect()
 }
 
 /// Groups the servers by a value that they report.
@@ -50,7 +48,7 @@ fn alike<T: Ord>(servers: &Servers, of: impl Fn(&Status) -> T) -> BTreeMap<T, Ve
 fn who_says<T: Ord>(said: &BTreeMap<T, Vec<String>>, name: impl Fn(&T) -> String) -> String {
     let all = said.iter();
     let all = all.map(|(what, ids)| format!("{}: server {}", name(what), ids.join(", ")));
-    all.collect::<Vec<_>>().join("; ")
+    joined(all, "; ")
 }
 
 #[cfg(test)]

@@ -1,17 +1,17 @@
 //! Checks a server before its first start.
 
-use super::{Check, State};
+use super::Check;
 use crate::reach;
 use crate::way;
-use crate::web::{self, Ask};
+use crate::web;
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, TcpListener, ToSocketAddrs as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use tenure_core::values::Address;
+use tenure_rt::descriptors;
 use tenure_rt::net::resolve_all;
-use tenure_rt::{clock, descriptors};
 use tenure_server::{Origin, Proof, Settings, TokenKey, key};
 
 mod data;
@@ -24,18 +24,13 @@ pub(super) async fn checks(file: &Path) -> Vec<Check> {
     let settings = match Settings::load(file) {
         Ok(settings) => settings,
         Err(error) => {
-            return vec![Check::found(
-                State::Wrong,
-                "file",
-                format!("{name} is invalid"),
-                error.to_string(),
-                "correct it: docs/DEPLOYING.md explains each setting",
-            )];
+            let check = Check::wrong("file", format!("{name} is invalid"));
+            let fix = "correct it: docs/DEPLOYING.md explains each setting";
+            return vec![check.cause(error.to_string()).fix(fix)];
         }
     };
-    let words = format!("{name} is valid");
-    let mut checks = vec![Check::good("file", words)];
-    checks.extend(token_key(&settings.token_key));
+    let mut checks = vec![Check::good("file", format!("{name} is valid"))];
+    checks.push(token_key(&settings.token_key));
     reach_as(file, &settings);
     checks.extend(other_key(&settings).await);
     checks.extend(data::checks(&settings.data));
@@ -65,13 +60,13 @@ fn reach_as(file: &Path, settings: &Settings) {
     }
 }
 
-fn token_key(at: &TokenKey) -> Vec<Check> {
+fn token_key(at: &TokenKey) -> Check {
     let group = "token key";
     let path = match at {
         // Reading the key would create it.
         TokenKey::Own(path) if !path.exists() => {
             let what = format!("{} is created at the first start", path.display());
-            return vec![Check::good(group, what)];
+            return Check::good(group, what);
         }
         TokenKey::Own(path) | TokenKey::Shared(path) => path,
     };
@@ -79,38 +74,27 @@ fn token_key(at: &TokenKey) -> Vec<Check> {
     let key = match key::load(&shared) {
         Ok(key) => key,
         Err(error) => {
-            return vec![Check::found(
-                State::Wrong,
-                group,
-                "there is no valid token key",
-                error.to_string(),
-                "copy it from another member; for a new cluster create one with `tenure token-key FILE`",
-            )];
+            return Check::wrong(group, "there is no valid token key")
+                .cause(error.to_string())
+                .fix("copy it from another member; for a new cluster create one with `tenure token-key FILE`");
         }
     };
     let is_weak = |key: [u8; 32]| key.iter().all(|byte| *byte == key[0]);
     if key.each().any(|one| is_weak(one.token_key())) {
-        return vec![Check::found(
-            State::Wrong,
-            group,
-            format!("{name} does not contain a random key"),
-            "all of its bytes are the same, so the tokens of all locks can be forged",
-            "create one with `tenure token-key FILE`, and copy it to all servers",
-        )];
+        return Check::wrong(group, format!("{name} does not contain a random key"))
+            .cause("all of its bytes are the same, so the tokens of all locks can be forged")
+            .fix("create one with `tenure token-key FILE`, and copy it to all servers");
     }
-    let mode = fs::metadata(path).map(|file| file.permissions().mode() & 0o777);
-    vec![match mode {
-        Ok(mode) if mode & 0o077 != 0 => Check::found(
-            State::Wrong,
-            group,
-            format!("other users than its owner may read or write {name} ({mode:o})"),
-            "a user who reads it can forge the tokens of all locks",
-            format!(
-                "chmod 600 {name}; if another user may have read it, create a new one for all servers"
-            ),
-        ),
-        Ok(_) | Err(_) => Check::good(group, format!("only its owner may read {name}")),
-    }]
+    let mode = fs::metadata(path).map_or(0, |file| file.permissions().mode() & 0o777);
+    if mode & 0o077 == 0 {
+        return Check::good(group, format!("only its owner may read {name}"));
+    }
+    let what = format!("other users than its owner may read or write {name} ({mode:o})");
+    Check::wrong(group, what)
+        .cause("a user who reads it can forge the tokens of all locks")
+        .fix(format!(
+            "chmod 600 {name}; if another user may have read it, create a new one for all servers"
+        ))
 }
 
 /// The result if a running member has another token key. Each would refuse the tokens of the other.
@@ -124,13 +108,10 @@ async fn other_key(settings: &Settings) -> Option<Check> {
         for address in resolve_all(&name).await.unwrap_or_default() {
             let theirs = key::id_at(way::dialer(), address, &name).await;
             if theirs.is_some_and(|theirs| theirs != own) {
-                return Some(Check::found(
-                    State::Wrong,
-                    "token key",
-                    format!("the server at {name} has another token key"),
-                    "each server would refuse the tokens that the other one issued",
-                    "copy the newer token_key file to the other server",
-                ));
+                let what = format!("the server at {name} has another token key");
+                let why = "each server would refuse the tokens that the other one issued";
+                let fix = "copy the newer token_key file to the other server";
+                return Some(Check::wrong("token key", what).cause(why).fix(fix));
             }
         }
     }
@@ -160,19 +141,11 @@ fn addresses(settings: &Settings) -> Vec<Check> {
     ];
     let taken = all.iter().filter_map(|(whom, address)| {
         let error = listen(address, settings.bind).err()?;
-        Some(Check::found(
-            State::Wrong,
-            "addresses",
-            format!("the server can't listen for {whom} at {address}"),
-            error.to_string(),
-            way_out(&error),
-        ))
+        let what = format!("the server can't listen for {whom} at {address}");
+        let check = Check::wrong("addresses", what);
+        Some(check.cause(error.to_string()).fix(way_out(&error)))
     });
-    let mut checks: Vec<_> = taken.collect();
-    if checks.is_empty() {
-        checks.push(Check::good("addresses", "all three are free"));
-    }
-    checks
+    Check::good("addresses", "all three are free").unless(taken)
 }
 
 /// What to do if the server cannot listen at an address.
@@ -202,13 +175,10 @@ fn listen(address: &str, bind: Option<IpAddr>) -> io::Result<()> {
 /// The result if the limit for open files is too low. Each connection needs one.
 fn files(allowed: usize) -> Option<Check> {
     (allowed < FILES_MIN).then(|| {
-        Check::found(
-            State::Odd,
-            "files",
-            format!("only {allowed} files and connections may be open at once"),
-            "each client needs one, and the server itself some hundred",
-            "raise the limit (systemd: LimitNOFILE=65536, shell: `ulimit -Hn`)",
-        )
+        let what = format!("only {allowed} files and connections may be open at once");
+        Check::odd("files", what)
+            .cause("each client needs one, and the server itself some hundred")
+            .fix("raise the limit (systemd: LimitNOFILE=65536, shell: `ulimit -Hn`)")
     })
 }
 
@@ -216,39 +186,26 @@ fn files(allowed: usize) -> Option<Check> {
 fn invitation(proof: Option<&Proof>) -> Option<Check> {
     let why = match proof {
         Some(Proof::Id(_) | Proof::Invitation(_)) => return None,
-        Some(Proof::TokenFile(file)) => {
-            let error = tenure_server::invitation(file).err()?;
-            error.to_string()
-        }
+        Some(Proof::TokenFile(file)) => tenure_server::invitation(file).err()?.to_string(),
         None => "`token_file` is missing under [join]".to_owned(),
     };
-    Some(Check::found(
-        State::Wrong,
-        "join",
-        "there is no invitation",
-        why,
-        "run `tenure member invite` at any member, and write what it prints into that file",
-    ))
+    let check = Check::wrong("join", "there is no invitation");
+    let fix = "run `tenure member invite` at any member, and write what it prints into that file";
+    Some(check.cause(why).fix(fix))
 }
 
 /// Checks whether a member answers that can let this server join.
 async fn members(addresses: &[String]) -> Check {
     let mut errors = Vec::new();
     for address in addresses {
-        let until = clock::now().plus(reach::PATIENCE);
-        let one = std::slice::from_ref(address);
-        match web::ask_first(one, until, &Ask::get("/healthz")).await {
+        match web::get_at(std::slice::from_ref(address), reach::PATIENCE, "/healthz").await {
             Ok(_) => return Check::good("join", format!("a member answers at {address}")),
             Err(error) => errors.push(error.message),
         }
     }
-    Check::found(
-        State::Wrong,
-        "join",
-        "no member of the cluster to join answers",
-        errors.join("; "),
-        "start one, or set `addresses` to the members' HTTP addresses",
-    )
+    Check::wrong("join", "no member of the cluster to join answers")
+        .cause(errors.join("; "))
+        .fix("start one, or set `addresses` to the members' HTTP addresses")
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use rustix::io::Errno;
 use rustix::process::{Pid, Signal, WaitOptions, WaitStatus, getpid, set_child_subreaper, wait};
 use std::collections::VecDeque;
 use std::io;
-use std::process::{Child, ChildStdin, ChildStdout, Command};
+use std::process::{ChildStdin, ChildStdout, Command};
 use std::sync::mpsc;
 use tenure_rt::signal::Signals;
 
@@ -80,8 +80,8 @@ pub(super) fn start_helper(
             Err(error) => return drop(tell.send(Err(error))),
         };
         let stdout = child.stdout.take();
-        let started = pid_of(&child).map(|pid| (pid, child.stdin.take()));
-        drop(tell.send(started)); // unless this process ends
+        let started = (Pid::from_child(&child), child.stdin.take());
+        drop(tell.send(Ok(started))); // unless this process ends
         if let Some(Err(error)) = stdout.map(read) {
             tracing::debug!(%error, "the output of a helper process can't be read");
         }
@@ -89,14 +89,9 @@ pub(super) fn start_helper(
     started.recv().map_err(io::Error::other)?
 }
 
-pub(super) fn pid_of(child: &Child) -> io::Result<Pid> {
-    let number = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
-    number.ok_or_else(|| io::Error::other("the child process has no process id"))
-}
-
 #[cfg(test)]
 mod tests {
-    use super::{Children, pid_of, start_helper};
+    use super::{Children, Pid, start_helper};
     use std::io::{self, Read as _};
     use std::process::{Command, Stdio};
     use tenure_rt::block_on;
@@ -133,7 +128,7 @@ mod tests {
             let mut children = Children::attend().expect("signals can be handled");
             let mut shell = Command::new("sh");
             let child = shell.args(["-c", "exit 74"]).spawn();
-            let child = pid_of(&child.expect("there is a shell")).expect("it has a number");
+            let child = Pid::from_child(&child.expect("there is a shell"));
             while children.any_is_left() {}
             let (pid, status) = children.next().await.expect("it has ended");
             assert_eq!((pid, status.exit_status()), (child, Some(74)));

@@ -5,7 +5,6 @@
 //! of the same pipe would lose the terminal, a script would not notice Ctrl-C, and `fg` would
 //! continue the wrong group.
 
-use super::children::pid_of;
 use crate::exit::{Code, Exit};
 use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer,
@@ -52,7 +51,7 @@ impl Ready {
             .args(command)
             .stdin(OwnedFd::from(stdin))
             .spawn()?;
-        let pid = pid_of(&child)?;
+        let pid = Pid::from_child(&child);
         Ok(Self { pid, begin })
     }
 
@@ -77,12 +76,8 @@ fn begun() -> io::Result<Option<BTreeMap<String, String>>> {
     let mut message = RecvAncillaryBuffer::new(&mut space);
     let mut word = [0];
     let mut words = [IoSliceMut::new(&mut word)];
-    recvmsg(
-        io::stdin(),
-        &mut words,
-        &mut message,
-        RecvFlags::CMSG_CLOEXEC,
-    )?;
+    let flags = RecvFlags::CMSG_CLOEXEC;
+    recvmsg(io::stdin(), &mut words, &mut message, flags)?;
     let stdin = message.drain().find_map(|message| match message {
         RecvAncillaryMessage::ScmRights(mut all) => all.next(),
         _ => None,
@@ -98,13 +93,12 @@ fn begun() -> io::Result<Option<BTreeMap<String, String>>> {
 /// ends before. The kernel kills this process when `parent` is killed. This takes a separate
 /// process, because only a few calls are safe between fork and exec.
 pub(super) fn become_command(parent: &OsStr, command: &[OsString]) -> Result<u8, Exit> {
-    let system = |error| Exit::new(Code::System, error);
-    set_parent_process_death_signal(Some(Signal::KILL)).map_err(|error| system(error.into()))?;
+    set_parent_process_death_signal(Some(Signal::KILL)).map_err(io::Error::from)?;
     // The parent may have been killed before the call above.
     let now = getppid().map(|pid| pid.to_string());
     let has_parent = now.as_deref().map(OsStr::new) == Some(parent);
-    let begun = if has_parent { begun() } else { Ok(None) };
-    let Some(environment) = begun.map_err(system)? else {
+    let begun = if has_parent { begun()? } else { None };
+    let Some(environment) = begun else {
         return Ok(Code::NotAcquired as u8);
     };
     let Some((program, arguments)) = command.split_first() else {

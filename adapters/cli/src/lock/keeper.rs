@@ -11,8 +11,8 @@ use crate::ended;
 use crate::exit::{Code, Exit};
 use crate::holder;
 use crate::log;
-use crate::print::text;
-use crate::verbs::{SILENCE, claim, not_acquired, options, proclaim, refused};
+use crate::print::{joined, text};
+use crate::verbs::{SILENCE, claim, not_acquired, options, proclaim};
 use rustix::process::{getpid, getppid, setsid};
 use serde_json::json;
 use std::convert::Infallible;
@@ -25,6 +25,7 @@ use tenure_core::time::HostTime;
 use tenure_rt::signal::Signals;
 use tenure_rt::sync::oneshot;
 use tenure_rt::{belief, clock, select};
+use tenure_server::messages;
 
 /// How long before the lock's deadline the command is asked to end. It is killed at half of this
 /// time. For a short ttl the time is a part of the ttl.
@@ -44,15 +45,14 @@ const FIRST_LOOK: Duration = Duration::from_millis(500);
 /// Takes the lock, writes the variables for the command to standard output, and keeps the lock
 /// until the command has ended.
 pub(super) async fn run(lock: &Lock) -> Result<u8, Exit> {
-    let wrapper = getppid()
-        .ok_or_else(|| Exit::new(Code::System, "the process that started this one has ended"))?;
-    begin(lock).map_err(|error| Exit::new(Code::System, error))?;
+    let orphaned = || Exit::system("the process that started this one has ended");
+    let wrapper = getppid().ok_or_else(orphaned)?;
+    begin(lock)?;
     let mut over = Over::attend();
     let client = client_of(lock)?;
-    let wait = if lock.try_once {
-        Duration::ZERO
-    } else {
-        lock.wait.unwrap_or(Duration::from_millis(WAIT_MS_MAX))
+    let wait = match lock.try_once {
+        true => Duration::ZERO,
+        false => lock.wait.unwrap_or(Duration::from_millis(WAIT_MS_MAX)),
     };
     let program = lock.command.first().cloned().unwrap_or_default();
     let request = claim(&client, &lock.claim, holder::of(wrapper, &program));
@@ -81,19 +81,17 @@ pub(super) async fn run(lock: &Lock) -> Result<u8, Exit> {
         expires: lock.claim.expires.is_some(),
         is_foreign_told: false,
     };
-    let ended = held.watch().await;
+    let mut ended = held.watch().await;
     if ended.is_ok() {
         held.end_what_is_left(lock.leave_running).await;
     }
     // If an operator revoked the lock, it is released as soon as the command has ended.
-    let ended = match ended.is_ok() || held.is_wanted_back() {
-        true => ended.and(held.give_back(client).await),
-        false => ended,
-    };
-    ended.map(|()| {
-        log::flush();
-        0
-    })
+    if ended.is_ok() || held.is_wanted_back() {
+        ended = ended.and(held.give_back(client).await);
+    }
+    ended?;
+    messages::flush();
+    Ok(0)
 }
 
 /// Detaches this process from the terminal, and from signals that are meant for the wrapper.
@@ -109,8 +107,8 @@ fn begin(lock: &Lock) -> io::Result<()> {
 /// the command is left.
 struct Over {
     come: oneshot::Receiver<bool>,
-    has_come: bool,
-    nothing_runs: bool,
+    /// Whether no process of the command is left. `None` until standard input has ended.
+    nothing_runs: Option<bool>,
 }
 
 impl Over {
@@ -123,15 +121,13 @@ impl Over {
         });
         Self {
             come,
-            has_come: false,
-            nothing_runs: false,
+            nothing_runs: None,
         }
     }
 
     async fn come(&mut self) {
-        if !self.has_come {
-            self.nothing_runs = (&mut self.come).await == Ok(true);
-            self.has_come = true;
+        if self.nothing_runs.is_none() {
+            self.nothing_runs = Some((&mut self.come).await == Ok(true));
         }
     }
 }
@@ -187,7 +183,7 @@ fn client_of(lock: &Lock) -> Result<Client, Exit> {
             grace,
         }),
     };
-    Client::connect(options).map_err(|error| refused(&error))
+    Ok(Client::connect(options)?)
 }
 
 /// The variable that contains the token, in the command's environment.
@@ -282,7 +278,7 @@ impl Held {
             [] => why.to_owned(),
             left => format!(
                 "{why}, AND {} STILL RUNS WITHOUT THE LOCK: this process may not end it. {SUDO}",
-                names(left)
+                joined(left, ", ")
             ),
         };
         Exit::new(Code::Lost, message)
@@ -303,7 +299,7 @@ impl Held {
     /// Ends the processes that the command left running, unless they may stay: they must not go on
     /// without the lock. While the lock is safe, they get time to end by themselves.
     async fn end_what_is_left(&mut self, leave_running: bool) {
-        if self.over.nothing_runs || leave_running && self.family.has_wrapper() {
+        if self.over.nothing_runs == Some(true) || leave_running && self.family.has_wrapper() {
             return;
         }
         let until = self.guard.until().unwrap_or(HostTime::MAX);
@@ -323,13 +319,13 @@ impl Held {
         }
         let alive = family.kill();
         if !left.is_empty() {
-            let names = names(&left);
+            let names = joined(&left, ", ");
             eprintln!(
                 "tenure: stopped processes that the command left running: {names}. --leave-running keeps them"
             );
         }
         if !alive.is_empty() {
-            let names = names(&alive);
+            let names = joined(&alive, ", ");
             eprintln!("tenure: the command left {names} running, and this process may not end it");
         }
     }
@@ -346,22 +342,12 @@ impl Held {
             }
         };
         take_leave(client).await; // also closes its session
-        match lost {
-            None => Ok(()),
-            Some(how) => Err(Exit::new(
-                Code::Lost,
-                format!("the lock was lost before the command ended: {how}"),
-            )),
-        }
+        let lost = lost.map(|how| format!("the lock was lost before the command ended: {how}"));
+        lost.map_or(Ok(()), |why| Err(Exit::new(Code::Lost, why)))
     }
 }
 
 const SUDO: &str = "Use `sudo tenure lock … -- CMD`, without sudo in CMD";
-
-fn names(members: &[Member]) -> String {
-    let names: Vec<String> = members.iter().map(Member::to_string).collect();
-    names.join(", ")
-}
 
 /// Waits until no process is left, or `patience` has passed. Returns the remaining processes.
 async fn left_after(patience: Duration, family: &ProcessTree) -> Vec<Member> {

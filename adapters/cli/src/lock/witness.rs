@@ -8,7 +8,7 @@
 
 use super::PASSED_ON;
 use super::children::start_helper;
-use crate::exit::{Code, Exit};
+use crate::exit::Exit;
 use rustix::process::{Pid, Signal, kill_process, set_parent_process_death_signal};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::{self, Read as _, Write as _};
@@ -131,16 +131,14 @@ impl Witness {
 
 /// Runs as the witness: reports each signal until the wrapper ends.
 pub(super) fn run() -> Result<(), Exit> {
-    let ended = block_on(async {
+    block_on(async {
         let mut signals = Signals::listen(PASSED_ON.iter().map(|signal| signal.as_raw()))?;
-        set_parent_process_death_signal(Some(Signal::KILL))?;
+        set_parent_process_death_signal(Some(Signal::KILL)).map_err(io::Error::from)?;
         let (mut wrapper, mut told) = (io::stdout(), LISTENS);
         loop {
             wrapper.write_all(&[told])?;
             wrapper.flush()?;
             told = signals.heard().await.try_into().unwrap_or(LISTENS);
         }
-    });
-    let ended: io::Result<()> = ended.and_then(|ended| ended);
-    ended.map_err(|error| Exit::new(Code::System, error))
+    })?
 }

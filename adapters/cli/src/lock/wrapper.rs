@@ -89,8 +89,7 @@ struct Wrapper {
 /// Runs the command of `tenure lock`. Returns the exit status.
 pub(super) async fn run(lock: &Lock) -> Result<u8, Exit> {
     log::be_quiet(lock.quiet);
-    let system = |error| Exit::new(Code::System, error);
-    let mut wrapper = Wrapper::start(&lock.command).map_err(system)?;
+    let mut wrapper = Wrapper::start(&lock.command)?;
     let (ready, environment) = match wrapper.granted().await {
         Ok(granted) => granted,
         Err(code) => return Ok(code),
@@ -105,7 +104,7 @@ pub(super) async fn run(lock: &Lock) -> Result<u8, Exit> {
     match (kept, status) {
         (None | Some(0), Some(status)) => Ok(command::code(status)),
         (Some(code), _) => Ok(code),
-        (None, None) => Err(Exit::new(Code::System, "the command has disappeared")),
+        (None, None) => Err(Exit::system("the command has disappeared")),
     }
 }
 

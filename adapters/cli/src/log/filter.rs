@@ -18,9 +18,7 @@ pub(super) fn parse(said: &str, default: &str) -> Result<EnvFilter, String> {
     let words = bare(said).split(',').map(bare);
     let words: Vec<String> = words.filter(|word| !word.is_empty()).map(usual).collect();
     for word in &words {
-        let level = word
-            .rsplit_once('=')
-            .map_or(word.as_str(), |(_, level)| level);
+        let (_, level) = word.rsplit_once('=').unwrap_or(("", word));
         let is_part = !word.contains('=') && word.starts_with("tenure");
         let is_level = LEVELS.contains(&level) || level.parse::<u8>().is_ok_and(|level| level < 6);
         if !(is_level || is_part) {
@@ -39,9 +37,7 @@ pub(super) fn parse(said: &str, default: &str) -> Result<EnvFilter, String> {
 
 /// Replaces the names that other programs use for a level.
 fn usual(word: &str) -> String {
-    let (part, level) = word
-        .rsplit_once('=')
-        .map_or(("", word), |(part, level)| (part, level));
+    let (part, level) = word.rsplit_once('=').unwrap_or(("", word));
     let lower = bare(level).to_ascii_lowercase();
     let level = match &*lower {
         "warning" => "warn",

@@ -2,7 +2,7 @@
 
 use crate::cluster::{Servers, Status};
 use crate::exit::Exit;
-use crate::print::{text, time, word};
+use crate::print::{age, joined, list, text, word};
 use crate::table::{Table, Tone, cut, paint};
 use serde_json::Value;
 use std::cmp::Reverse;
@@ -32,7 +32,7 @@ pub(super) struct Seen {
 }
 
 /// A lock with its holder and its waiting clients.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(super) struct Contended {
     name: String,
     waiting: u64,
@@ -49,7 +49,7 @@ pub(super) struct Contended {
 
 impl Contended {
     pub(super) fn of(lock: &Value) -> Self {
-        let waiters = lock["waiters"].as_array().into_iter().flatten();
+        let waiters = list(&lock["waiters"]).iter();
         let (holder, lost) = (&lock["holders"][0], &lock["lost"][0]);
         let name = match (holder.is_object(), lost.is_object()) {
             (false, true) => format!("{} (lock delay)", word(&lost["holder"])),
@@ -63,31 +63,23 @@ impl Contended {
             held_ms: holder["held_ms"].as_u64(),
             left_ms: left_ms.or(lost["lock_delay_remaining_ms"].as_u64()),
             holder: name,
-            others: lock["holders"]
-                .as_array()
-                .map_or(0, Vec::len)
-                .saturating_sub(1),
+            others: list(&lock["holders"]).len().saturating_sub(1),
         }
     }
 
     fn row(&self) -> [String; 6] {
-        let time = |ms: Option<u64>| ms.map_or_else(|| "-".to_owned(), time);
-        [
-            self.waiting.to_string(),
-            time(self.longest_ms),
-            time(self.held_ms),
-            time(self.left_ms),
-            self.name.clone(),
-            self.who(),
-        ]
-    }
-
-    /// The name of the holder, and the number of further ones.
-    fn who(&self) -> String {
-        match self.others {
+        let holder = match self.others {
             0 => self.holder.clone(),
             others => format!("{} and {others} more", self.holder),
-        }
+        };
+        [
+            self.waiting.to_string(),
+            age(self.longest_ms),
+            age(self.held_ms),
+            age(self.left_ms),
+            self.name.clone(),
+            holder,
+        ]
     }
 }
 
@@ -133,17 +125,19 @@ impl Picture {
         };
         lines.push(fit(&self.cluster(seen), tone));
         lines.push(fit(&second, Tone::Plain));
-        let waiting = most(&seen.servers, |status| status.tickets);
+        // All servers report the same numbers, except those that are behind.
+        let waiting = seen.servers.most(|status| status.tickets);
         lines.push(fit(&blockers(&seen.locks, waiting), Tone::Plain));
         lines.push(String::new());
         let mut table = Table::within(["WAIT", "LONGEST", "HELD", "LEFT", "LOCK", "HOLDER"], width);
         let room = count.saturating_sub(lines.len() + 1);
-        let rows: Vec<_> = self
-            .sorted(seen)
-            .iter()
-            .take(room)
-            .map(Contended::row)
-            .collect();
+        let mut locks: Vec<_> = seen.locks.iter().collect();
+        match self.sort {
+            Sort::Waiting => {} // as the server has them
+            Sort::Longest => locks.sort_by_key(|lock| Reverse(lock.longest_ms)),
+            Sort::Held => locks.sort_by_key(|lock| Reverse(lock.held_ms)),
+        }
+        let rows: Vec<_> = locks.into_iter().take(room).map(Contended::row).collect();
         lines.extend(table.rows(&rows));
         lines.truncate(count);
         lines
@@ -161,16 +155,6 @@ impl Picture {
         paint(&cut(&keys, width.into()), Tone::Head)
     }
 
-    fn sorted(&self, seen: &Seen) -> Vec<Contended> {
-        let mut locks = seen.locks.clone();
-        match self.sort {
-            Sort::Waiting => {} // as the server has them
-            Sort::Longest => locks.sort_by_key(|lock| Reverse(lock.longest_ms)),
-            Sort::Held => locks.sort_by_key(|lock| Reverse(lock.held_ms)),
-        }
-        locks
-    }
-
     /// The leader, the number of running servers, and the load.
     fn cluster(&self, seen: &Seen) -> String {
         let servers = &seen.servers;
@@ -183,17 +167,11 @@ impl Picture {
         let rate = rate.map_or_else(String::new, |rate| format!("   {rate:.0} changes/s"));
         format!(
             "{leads}, {up} of {all} up{rate}   {} locks   {} waiting   {} sessions",
-            most(servers, |status| status.locks),
-            most(servers, |status| status.tickets),
-            most(servers, |status| status.sessions)
+            servers.most(|status| status.locks),
+            servers.most(|status| status.tickets),
+            servers.most(|status| status.sessions)
         )
     }
-}
-
-/// The highest of these numbers. All servers have the same, except those that are behind.
-fn most(servers: &Servers, of: impl Fn(&Status) -> u64) -> u64 {
-    let all = servers.up().map(|(_, status)| of(status));
-    all.max().unwrap_or_default()
 }
 
 /// Changes of locks per second, as counted by a server that answered both times.
@@ -216,15 +194,13 @@ fn troubles(servers: &Servers) -> String {
     let lost = lost.map(|(id, _)| format!("server {id} knows no leader"));
     let full = servers.up().filter(|(_, status)| status.disk.full);
     let full = full.map(|(id, _)| format!("the disk of server {id} is full"));
-    let all: Vec<_> = down.chain(lost).chain(full).collect();
-    text(all.join("; ").as_bytes())
+    text(joined(down.chain(lost).chain(full), "; "))
 }
 
 /// The speed and the free space of the disks: every change waits for a sync.
 fn disks(servers: &Servers) -> String {
-    let syncs = servers.up().map(|(_, status)| status.sync_ms_now());
     let free = servers.up().map(|(_, status)| status.disk.free_bytes).min();
-    let (slowest, free) = (syncs.fold(0.0, f64::max), free.unwrap_or_default() >> 30);
+    let (slowest, free) = (servers.slowest_sync_ms(), free.unwrap_or_default() >> 30);
     format!("disks: {slowest:.1} ms a sync, {free} GiB free")
 }
 

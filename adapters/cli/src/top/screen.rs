@@ -29,8 +29,7 @@ pub(super) struct Screen {
 
 /// The width and height of the terminal. If it reports none, the classic 80 by 24.
 pub(super) fn size() -> (u16, u16) {
-    let size = terminal::size().unwrap_or_default();
-    match size {
+    match terminal::size().unwrap_or_default() {
         (0, _) | (_, 0) => (80, 24),
         size => size,
     }
@@ -49,13 +48,8 @@ impl Screen {
         terminal::enable_raw_mode()?;
         execute!(io::stdout(), EnterAlternateScreen, Hide)?;
         // The thread ends with the process. Nothing wakes it when the screen is closed.
-        thread::spawn(move || {
-            while let Ok(event) = event::read() {
-                if tell.blocking_send(event).is_err() {
-                    return;
-                }
-            }
-        });
+        let mut all = std::iter::from_fn(|| event::read().ok());
+        thread::spawn(move || all.try_for_each(|event| tell.blocking_send(event)));
         Ok(screen)
     }
 
@@ -71,12 +65,8 @@ impl Screen {
     pub(super) fn draw(&mut self, lines: &[String]) -> io::Result<()> {
         let mut out = Vec::new();
         for (row, text) in (0..).zip(lines) {
-            queue!(
-                out,
-                MoveTo(0, row),
-                Print(text),
-                Clear(ClearType::UntilNewLine)
-            )?;
+            let rest = Clear(ClearType::UntilNewLine);
+            queue!(out, MoveTo(0, row), Print(text), rest)?;
         }
         let mut terminal = io::stdout().lock();
         terminal.write_all(&out)?;

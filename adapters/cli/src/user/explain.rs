@@ -7,7 +7,7 @@ use crate::args::{Acquire, Output};
 use crate::config::text;
 use crate::exit::{Code, Exit};
 use crate::print;
-use crate::web::{self, Ask};
+use crate::web;
 use serde_json::{Value, json};
 use tenure_core::config::{Enforcement, Right, Rights, Rule, UserQuota, Verb};
 use tenure_core::ids::ZoneId;
@@ -19,8 +19,8 @@ use tenure_core::wire::codes;
 const ZONE: ZoneId = ZoneId::new(0);
 
 pub(crate) async fn explain(user: &str, asked: &Acquire) -> Result<(), Exit> {
-    let (claim, zone) = (&asked.claim, &asked.service.zone);
-    let users = web::ask(&asked.service, &Ask::get("/v1/users")).await?;
+    let (claim, zone) = (&asked.claim, &asked.view.service.zone);
+    let users = web::get(&asked.view.service, "/v1/users").await?;
     let rights = rights_in(zone, &users).ok_or_else(|| {
         let why = "the servers have rights that this version does not know: use their version";
         Exit::new(Code::Refused, why)
@@ -46,22 +46,20 @@ pub(crate) async fn explain(user: &str, asked: &Acquire) -> Result<(), Exit> {
         (Some(no), "on") => (true, no.to_string()),
         (Some(no), mode) => (false, format!("Only rights={mode} allows the claim: {no}")),
     };
-    match asked.print.output {
+    match asked.view.output {
         Output::Json => {
             let would = if is_refused { "fail" } else { "allow" };
             let code = is_refused.then_some(codes::FORBIDDEN.name);
-            print::line(&json!({ "would": would, "code": code, "detail": detail }).to_string())?;
+            print::line(json!({ "would": would, "code": code, "detail": detail }))?;
         }
         Output::Table if is_refused => {}
         Output::Table => print::line(&detail)?,
     }
-    match is_refused {
-        true => Err(Exit::new(
-            Code::Refused,
-            format!("it would be refused: {detail}"),
-        )),
-        false => Ok(()),
+    if is_refused {
+        let why = format!("it would be refused: {detail}");
+        return Err(Exit::new(Code::Refused, why));
     }
+    Ok(())
 }
 
 /// The rules in the list of users that count in a zone.

@@ -1,52 +1,31 @@
 //! The disks of the servers.
 
-use super::{Check, State};
-use crate::cluster::{Servers, Status};
-use crate::doctor::{FREE_BYTES_MIN, SYNC_MS_MAX};
+use super::{Check, Found};
+use crate::cluster::Status;
+use crate::doctor::{FREE_BYTES_MIN, SYNC_MS_MAX, slow_disk};
 
-pub(super) fn judge(servers: &Servers) -> Vec<Check> {
-    let mut checks: Vec<_> = servers
-        .up()
-        .filter_map(|(id, status)| disk(id, status))
-        .collect();
-    if checks.is_empty() {
-        let slowest = servers.up().map(|(_, status)| status.sync_ms_now());
-        let slowest = slowest.fold(0.0, f64::max);
-        let what = format!("all have free space; the slowest sync takes {slowest:.1} ms");
-        checks.push(Check::good("disks", what));
-    }
-    checks
+pub(super) fn judge(Found { servers, .. }: &Found) -> Vec<Check> {
+    let slowest = servers.slowest_sync_ms();
+    let good = format!("all have free space; the slowest sync takes {slowest:.1} ms");
+    Check::good("disks", good).unless(servers.up().filter_map(disk))
 }
 
-fn disk(id: u64, status: &Status) -> Option<Check> {
-    let found = |state, what: String, why: &str, act: &str| {
-        Some(Check::found(state, "disks", what, why, act))
+fn disk((id, status): (u64, &Status)) -> Option<Check> {
+    let (free_mb, sync_ms) = (status.disk.free_bytes >> 20, status.sync_ms_now());
+    let what = |state: &str| format!("the disk of server {id} is {state}");
+    let check = if status.disk.full {
+        Check::wrong("disks", what(&format!("full: {free_mb} MiB free")))
+            .cause("it refuses new locks and sessions; renewals and releases go on")
+            .fix("free space on its volume, but remove nothing in its data directory; no restart is needed")
+    } else if status.disk.free_bytes < FREE_BYTES_MIN {
+        Check::odd("disks", what(&format!("nearly full: {free_mb} MiB free")))
+            .cause("the log and two snapshots may need more")
+            .fix("free space on its volume, but remove nothing in its data directory")
+    } else if sync_ms > SYNC_MS_MAX {
+        let what = what(&format!("slow: a sync takes {sync_ms:.1} ms"));
+        slow_disk("disks", what)
+    } else {
+        return None;
     };
-    let free_mb = status.disk.free_bytes >> 20;
-    if status.disk.full {
-        return found(
-            State::Wrong,
-            format!("the disk of server {id} is full: {free_mb} MiB free"),
-            "it refuses new locks and sessions; renewals and releases go on",
-            "free space on its volume, but remove nothing in its data directory; no restart is needed",
-        );
-    }
-    if status.disk.free_bytes < FREE_BYTES_MIN {
-        return found(
-            State::Odd,
-            format!("the disk of server {id} is nearly full: {free_mb} MiB free"),
-            "the log and two snapshots may need more",
-            "free space on its volume, but remove nothing in its data directory",
-        );
-    }
-    let sync_ms = status.sync_ms_now();
-    if sync_ms > SYNC_MS_MAX {
-        return found(
-            State::Odd,
-            format!("the disk of server {id} is slow: a sync takes {sync_ms:.1} ms"),
-            "every change waits for the disks of a majority",
-            "check which other programs write to that disk (iostat -x 1); a local SSD takes less than 10 ms",
-        );
-    }
-    None
+    Some(check)
 }

@@ -1,7 +1,8 @@
 //! Checks whether all servers have the same token key, and how far its rotation is.
 
-use super::{Check, State, alike};
+use super::{Check, alike};
 use crate::cluster::{Servers, Status};
+use std::cmp::Reverse;
 
 const GROUP: &str = "servers";
 /// The step after which the new key signs, as an index of [`steps`].
@@ -9,10 +10,8 @@ const SWAPPED: usize = 2;
 
 /// Servers of an earlier version report no token key.
 pub(super) fn judge(servers: &Servers) -> Vec<Check> {
-    let up = servers.up();
-    let up: Vec<_> = up
-        .filter(|(_, status)| !status.token_key.is_empty())
-        .collect();
+    let has_key = |(_, status): &(u64, &Status)| !status.token_key.is_empty();
+    let up: Vec<_> = servers.up().filter(has_key).collect();
     let Some(steps) = up.iter().find_map(|(_, status)| steps(status)) else {
         return others(servers);
     };
@@ -30,17 +29,15 @@ pub(super) fn judge(servers: &Servers) -> Vec<Check> {
     if !behind.is_empty() {
         return behind;
     }
-    let older = up.iter().map(|(_, status)| status.older_tokens);
-    vec![match newest {
-        SWAPPED => signs(older.collect::<Option<Vec<_>>>()),
-        _ => Check::found(
-            State::Odd,
-            GROUP,
-            "the token key is being rotated: all servers accept the new key",
-            "the old key signs, and still gives full access",
-            "tenure token-key --swap FILE, and copy the file to every server",
-        ),
-    }]
+    if newest == SWAPPED {
+        return vec![signs(
+            up.iter().map(|(_, status)| status.older_tokens).collect(),
+        )];
+    }
+    let what = "the token key is being rotated: all servers accept the new key";
+    let why = "the old key signs, and still gives full access";
+    let fix = "tenure token-key --swap FILE, and copy the file to every server";
+    vec![Check::odd(GROUP, what).cause(why).fix(fix)]
 }
 
 /// The IDs that servers report after each step of the rotation of this server, from the old key
@@ -52,22 +49,15 @@ fn steps(status: &Status) -> Option<[String; 4]> {
         "swapped" => (second, first),
         _ => return None,
     };
-    Some([
-        old.to_owned(),
-        format!("{old}+{new}"),
-        format!("{new}+{old}"),
-        new.to_owned(),
-    ])
+    let (added, swapped) = (format!("{old}+{new}"), format!("{new}+{old}"));
+    Some([old.to_owned(), added, swapped, new.to_owned()])
 }
 
 fn lacks(id: u64, has_it: u64) -> Check {
-    Check::found(
-        State::Wrong,
-        GROUP,
-        format!("server {id} lacks the newest token key file"),
-        format!("server {has_it} is at a later step of the rotation"),
-        format!("copy the file of server {has_it} there, and wait 20 seconds"),
-    )
+    let what = format!("server {id} lacks the newest token key file");
+    let why = format!("server {has_it} is at a later step of the rotation");
+    let fix = format!("copy the file of server {has_it} there, and wait 20 seconds");
+    Check::wrong(GROUP, what).cause(why).fix(fix)
 }
 
 /// The result while all servers sign with the new key. `older` has the numbers of locks and sessions
@@ -86,28 +76,21 @@ fn signs(older: Option<Vec<u64>>) -> Check {
         }
     };
     let what = "the token key is being rotated: all servers sign with the new key";
-    Check::found(State::Odd, GROUP, what, why, act)
+    Check::odd(GROUP, what).cause(why).fix(act)
 }
 
 /// Finds the servers whose token key differs from that of most others.
 fn others(servers: &Servers) -> Vec<Check> {
     let mut said = alike(servers, |status| status.token_key.clone());
     said.remove("");
-    let most = said.values().map(Vec::len).max();
-    let usual = said.iter().find(|(_, ids)| Some(ids.len()) == most);
-    let usual = usual.map(|(key, _)| key.clone());
-    let others = said
-        .into_iter()
-        .filter(|(key, _)| Some(key) != usual.as_ref());
-    let others = others.flat_map(|(_, ids)| ids);
+    let mut groups: Vec<_> = said.into_values().collect();
+    if let Some(usual) = (0..groups.len()).min_by_key(|at| Reverse(groups[*at].len())) {
+        groups.remove(usual);
+    }
     let check = |id| {
-        Check::found(
-            State::Wrong,
-            GROUP,
-            format!("server {id} has another token key"),
-            "one server refuses the tokens that another one gave out",
-            "copy the token_key file of the others there",
-        )
+        Check::wrong(GROUP, format!("server {id} has another token key"))
+            .cause("one server refuses the tokens that another one gave out")
+            .fix("copy the token_key file of the others there")
     };
-    others.map(check).collect()
+    groups.into_iter().flatten().map(check).collect()
 }

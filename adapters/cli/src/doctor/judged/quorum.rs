@@ -1,9 +1,9 @@
 //! Checks whether the servers have a majority, and whether they would still have one if another
 //! server failed.
 
-use super::{Check, Found, State, alike};
+use super::{Check, Found, QUORUM_ONLY, alike};
 use crate::cluster::{Server, Servers, Status};
-use crate::print::time;
+use crate::print::{joined, time};
 
 const GROUP: &str = "quorum";
 /// How many entries a server may lag. It is more than are decided during the collection.
@@ -25,64 +25,41 @@ fn leader(found: &Found) -> Check {
     let said = alike(servers, |status| status.leader);
     let newcomers: Vec<String> = found.newcomers().map(|id| id.to_string()).collect();
     let lost = said.get(&None).into_iter().flatten();
-    let lost: Vec<&str> = lost
-        .filter(|id| !newcomers.contains(id))
-        .map(String::as_str)
-        .collect();
-    let wrong =
-        |what: String, why: &str, act: &str| Check::found(State::Wrong, GROUP, what, why, act);
-    match (servers.leader(), lost.is_empty()) {
-        (Some(leader), true) => Check::good(
-            GROUP,
-            format!("server {leader} leads, and all servers follow it"),
-        ),
-        (Some(leader), false) => wrong(
-            format!(
-                "server {} knows no leader, but server {leader} leads",
-                lost.join(", ")
-            ),
-            "it is disconnected from a majority of the servers",
-            "check the network between their peer addresses, which `tenure member ls` shows",
-        ),
-        (None, _) if said.len() <= 1 => wrong(
-            "no server leads".to_owned(),
-            "no majority of the servers is connected, or an election is running",
-            "start and connect a majority of the servers; an election takes less than a second",
-        ),
-        (None, _) => wrong(
-            "the servers report different leaders".to_owned(),
-            "an election is running, or the network between them is cut",
-            "run this again in a few seconds; if it persists, check the network between their peer addresses",
-        ),
+    let lost = joined(lost.filter(|id| !newcomers.contains(id)), ", ");
+    match servers.leader() {
+        Some(leader) if lost.is_empty() => {
+            Check::good(GROUP, format!("server {leader} leads, and all servers follow it"))
+        }
+        Some(leader) => Check::wrong(GROUP, format!("server {lost} knows no leader, but server {leader} leads"))
+            .cause("it is disconnected from a majority of the servers")
+            .fix("check the network between their peer addresses, which `tenure member ls` shows"),
+        None if said.len() <= 1 => Check::wrong(GROUP, "no server leads")
+            .cause("no majority of the servers is connected, or an election is running")
+            .fix("start and connect a majority of the servers; an election takes less than a second"),
+        None => Check::wrong(GROUP, "the servers report different leaders")
+            .cause("an election is running, or the network between them is cut")
+            .fix("run this again in a few seconds; if it persists, check the network between their peer addresses"),
     }
 }
 
 fn majority(found: &Found) -> Check {
-    let voters: Vec<&Server> = found.servers.servers.iter().filter(Found::votes).collect();
-    let up = voters
-        .iter()
-        .filter(|server| server.status.is_some())
-        .count();
-    let needed = voters.len() / 2 + 1;
-    let (all, heard) = (voters.len(), found.servers.up().count());
+    let votes = |server: &&Server| matches!(server.role.as_str(), "voter" | QUORUM_ONLY);
+    let voters = found.servers.servers.iter().filter(votes);
+    let all = voters.clone().count();
+    let up = voters.filter(|server| server.status.is_some()).count();
+    let (needed, heard) = (all / 2 + 1, found.servers.up().count());
     if up < needed {
-        return Check::found(
-            State::Wrong,
-            GROUP,
-            format!("{up} of {all} voters answer, and {needed} are needed"),
-            "without a majority no client can take, renew or release a lock",
-            "start the servers that are down; they need only their data directories",
-        );
+        let what = format!("{up} of {all} voters answer, and {needed} are needed");
+        return Check::wrong(GROUP, what)
+            .cause("without a majority no client can take, renew or release a lock")
+            .fix("start the servers that are down; they need only their data directories");
     }
     if found.lacks_members() {
         let wanted = found.config.members_min;
-        return Check::found(
-            State::Wrong,
-            GROUP,
-            format!("{heard} servers answer, and new locks need {wanted}"),
-            "the setting members_min requires them; renewals and releases still work",
-            "start the servers that are down, or run tenure config set members_min=0",
-        );
+        let what = format!("{heard} servers answer, and new locks need {wanted}");
+        return Check::wrong(GROUP, what)
+            .cause("the setting members_min requires them; renewals and releases still work")
+            .fix("start the servers that are down, or run tenure config set members_min=0");
     }
     let spare = match up - needed {
         0 => "no".to_owned(),
@@ -92,38 +69,30 @@ fn majority(found: &Found) -> Check {
     if up == all {
         return Check::good(GROUP, what);
     }
-    let act = "start the servers that are down before another one fails";
-    Check::found(State::Odd, GROUP, what, "some voters do not answer", act)
+    Check::odd(GROUP, what)
+        .cause("some voters do not answer")
+        .fix("start the servers that are down before another one fails")
 }
 
 fn elections(servers: &Servers) -> Option<Check> {
     let won: u64 = servers.up().map(|(_, status)| status.elections_won).sum();
-    let longest = servers.up().map(|(_, status)| status.uptime_ms).max()?;
+    let longest = servers.most(|status| status.uptime_ms);
     if won <= ELECTIONS_MAX || longest / won > ELECTION_EVERY_MS {
         return None;
     }
-    Some(Check::found(
-        State::Odd,
-        GROUP,
-        format!("{won} elections in {}", time(longest)),
-        "the cluster often loses its leader: a disk or the network is slow, or a machine is paused",
-        "check the sync times below, and the logs of the former leaders; after planned restarts there is nothing to do",
-    ))
+    Some(Check::odd(GROUP, format!("{won} elections in {}", time(longest)))
+        .cause("the cluster often loses its leader: a disk or the network is slow, or a machine is paused")
+        .fix("check the sync times below, and the logs of the former leaders; after planned restarts there is nothing to do"))
 }
 
 fn behind(servers: &Servers) -> Vec<Check> {
-    let newest = servers.up().map(|(_, status)| status.decided).max();
-    let newest = newest.unwrap_or_default();
+    let newest = servers.most(|status| status.decided);
     let lags = |(id, status): (u64, &Status)| {
         let lag = newest.saturating_sub(status.applied);
         (lag > BEHIND_MAX).then(|| {
-            Check::found(
-                State::Odd,
-                "log",
-                format!("server {id} is {lag} entries behind"),
-                "it is catching up, or is too slow to keep up",
-                "run this again: if the number grows, check the disk and the CPU load of that machine",
-            )
+            Check::odd("log", format!("server {id} is {lag} entries behind"))
+                .cause("it is catching up, or is too slow to keep up")
+                .fix("run this again: if the number grows, check the disk and the CPU load of that machine")
         })
     };
     let mut checks: Vec<_> = servers.up().filter_map(lags).collect();

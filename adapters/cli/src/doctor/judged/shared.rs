@@ -3,9 +3,10 @@
 use super::{Check, Found, State, alike, who_says};
 use crate::cluster::Servers;
 use crate::doctor::asked::{Lock, Member, User, Zone};
-use crate::print::{at_most, time};
+use crate::print::{at_most, millis, time};
 use tenure_core::values::{Address, quoted};
 
+const GROUP: &str = "configuration";
 /// The largest clock difference without a warning. A larger one misleads people who compare the
 /// logs of two servers.
 const CLOCKS_APART_MS: u64 = 500;
@@ -30,23 +31,17 @@ fn configuration(servers: &Servers) -> Check {
     let said = alike(servers, |status| (status.change, status.hash.clone()));
     let changes = alike(servers, |status| status.change);
     let all = who_says(&said, |(change, hash)| format!("change {change} {hash}"));
-    match (said.len(), changes.len()) {
-        (0 | 1, _) => Check::good("configuration", format!("all servers have the same: {all}")),
-        (said, changes) if said > changes => Check::found(
-            State::Wrong,
-            "configuration",
-            "the servers have different histories of one cluster",
-            all,
-            "a data directory was copied or restored: remove the server that differs from the others, and its data \
-             (docs/OPERATING.md, Backups)",
-        ),
-        _ => Check::found(
-            State::Odd,
-            "configuration",
-            "some servers have an older configuration",
-            all,
-            "run this again in a few seconds; if it persists, check the network of the servers that stay behind",
-        ),
+    if said.len() <= 1 {
+        Check::good(GROUP, format!("all servers have the same: {all}"))
+    } else if said.len() > changes.len() {
+        Check::wrong(GROUP, "the servers have different histories of one cluster")
+            .cause(all)
+            .fix("a data directory was copied or restored: remove the server that differs from the others, and its data \
+                  (docs/OPERATING.md, Backups)")
+    } else {
+        Check::odd(GROUP, "some servers have an older configuration")
+            .cause(all)
+            .fix("run this again in a few seconds; if it persists, check the network of the servers that stay behind")
     }
 }
 
@@ -60,28 +55,21 @@ fn addresses(member: &Member) -> impl Iterator<Item = Check> {
         ("http", &member.http),
     ];
     let told = all.into_iter().filter(|(_, address)| !address.is_empty());
-    told.filter_map(move |(what, address)| {
-        let error = Address::parse(address).err()?;
-        Some(Check::found(
-            State::Wrong,
-            "configuration",
-            format!("the {what} address of server {id} is invalid: {address:?}"),
-            error.to_string(),
-            format!("tenure member set {id} {what}=HOST:PORT"),
-        ))
+    told.filter_map(move |(kind, address)| {
+        let error = Address::parse(address).err()?.to_string();
+        let what = format!("the {kind} address of server {id} is invalid: {address:?}");
+        let fix = format!("tenure member set {id} {kind}=HOST:PORT");
+        Some(Check::wrong(GROUP, what).cause(error).fix(fix))
     })
 }
 
 fn moved((id, configured, own): &(u64, String, String)) -> Check {
-    Check::found(
-        State::Odd,
-        "configuration",
-        format!(
-            "server {id} listens for other servers at {own}, but is configured as {configured}"
-        ),
-        "it has moved, or its address is wrong: unless that address is forwarded, a server that starts does not find it",
-        format!("tenure member set {id} peer={own}"),
-    )
+    let what = format!(
+        "server {id} listens for other servers at {own}, but is configured as {configured}"
+    );
+    Check::odd(GROUP, what)
+        .cause("it has moved, or its address is wrong: unless that address is forwarded, a server that starts does not find it")
+        .fix(format!("tenure member set {id} peer={own}"))
 }
 
 fn zones(zones: &[Zone]) -> Vec<Check> {
@@ -107,16 +95,12 @@ fn closed(zone: &Zone) -> Option<Check> {
         }
         _ => "an operator closed it: no client gets a lock, not even a waiting one",
     };
-    Some(Check::found(
-        State::Wrong,
-        "zones",
-        format!("zone {name} grants no new locks: it is {state}"),
-        why,
-        format!("tenure zone {name} state=open"),
-    ))
+    let what = format!("zone {name} grants no new locks: it is {state}");
+    let fix = format!("tenure zone {name} state=open");
+    Some(Check::wrong("zones", what).cause(why).fix(fix))
 }
 
-fn quota(name: &str, what: &str, used: u64, max: Option<u64>) -> Option<Check> {
+fn quota(name: &str, kind: &str, used: u64, max: Option<u64>) -> Option<Check> {
     let max = max?;
     let (state, left) = match used {
         used if used >= max => (State::Wrong, "is used up"),
@@ -125,16 +109,17 @@ fn quota(name: &str, what: &str, used: u64, max: Option<u64>) -> Option<Check> {
         }
         _ => return None,
     };
-    Some(Check::found(
-        state,
-        "zones",
-        format!("the quota of zone {name} {left}: {used} of {max} {what}"),
-        "requests beyond the quota are refused",
-        format!(
-            "check which clients use it (tenure ls --zone {name}, tenure sessions --zone {name}), or raise it: \
-             tenure zone {name} {what}=N"
-        ),
-    ))
+    let what = format!("the quota of zone {name} {left}: {used} of {max} {kind}");
+    let fix = format!(
+        "check which clients use it (tenure ls --zone {name}, tenure sessions --zone {name}), or raise it: \
+         tenure zone {name} {kind}=N"
+    );
+    let check = Check::new(state, "zones", what);
+    Some(
+        check
+            .cause("requests beyond the quota are refused")
+            .fix(fix),
+    )
 }
 
 /// The result for a lock whose holder need not renew it. If the holder dies, the lock stays held.
@@ -145,15 +130,10 @@ fn stuck(lock: &Lock) -> Option<Check> {
     let (name, waiting, fence) = (&lock.lock, lock.waiting, holder.fence);
     let (who, since) = (&holder.holder, time(holder.held_ms));
     is_stuck.then(|| {
-        Check::found(
-            State::Odd,
-            "locks",
-            format!("{waiting} clients wait for {name}, which {who} has held for {since}"),
-            "it has no ttl: if its holder is dead, the lock never ends",
-            format!(
-                "check whether the holder still runs; if not: tenure force-unlock {name} --fence {fence} --reason …"
-            ),
-        )
+        let what = format!("{waiting} clients wait for {name}, which {who} has held for {since}");
+        Check::odd("locks", what)
+            .cause("it has no ttl: if its holder is dead, the lock never ends")
+            .fix(format!("check whether the holder still runs; if not: tenure force-unlock {name} --fence {fence} --reason …"))
     })
 }
 
@@ -163,18 +143,13 @@ fn api_keys(users: &[User]) -> Vec<Check> {
     let mut checks = Vec::new();
     for User { user, api_keys } in users {
         let ending = api_keys.iter().filter(|key| key.ends_soon);
-        checks.extend(ending.map(|key| {
-            Check::found(
-                State::Odd,
-                "users",
-                format!("an API key of {user} ends in {}", days(key.remaining_ms)),
-                "then the servers refuse the clients that use it",
-                format!(
-                    "tenure user key {}, and give the new key to those clients",
-                    quoted(user)
-                ),
-            )
-        }));
+        for key in ending {
+            let what = format!("an API key of {user} ends in {}", days(key.remaining_ms));
+            let user = quoted(user);
+            let why = "then the servers refuse the clients that use it";
+            let fix = format!("tenure user key {user}, and give the new key to those clients");
+            checks.push(Check::odd("users", what).cause(why).fix(fix));
+        }
     }
     let mut keys = users.iter().flat_map(|user| &user.api_keys);
     if checks.is_empty() && keys.any(|key| key.remaining_ms > 0) {
@@ -193,46 +168,28 @@ fn days(millis: u64) -> String {
 /// Compares the clocks. Servers answer at different moments of the collection, so a difference up
 /// to its duration is ignored. A single clock cannot be compared.
 pub(super) fn clocks(found: &Found) -> Option<Check> {
-    if found.servers.up().count() < 2 {
-        return None;
-    }
-    let mut clocks: Vec<(u64, u64)> = found
-        .servers
-        .up()
-        .map(|(id, status)| (status.clock_ms, id))
-        .collect();
+    let clocks = found.servers.up().map(|(id, status)| (status.clock_ms, id));
+    let mut clocks: Vec<(u64, u64)> = clocks.collect();
     clocks.sort_unstable();
-    let (late, early, middle) = (
-        clocks.first()?,
-        clocks.last()?,
-        clocks.get(clocks.len() / 2)?.0,
-    );
-    let took = u64::try_from(found.took.as_millis()).unwrap_or(u64::MAX);
-    let differ = early.0 - late.0;
+    let [(late_ms, late), .., (early_ms, early)] = clocks[..] else {
+        return None;
+    };
+    let (differ, took) = (early_ms - late_ms, millis(found.took));
     let apart = differ.saturating_sub(took);
     if apart <= CLOCKS_APART_MS {
         let what = format!("they differ by at most {}", at_most(differ + took));
         return Some(Check::good("clocks", what));
     }
     // Of three clocks, the one that differs is wrong. Of two, either may be wrong.
-    let (ahead, behind) = (early.0 - middle, middle - late.0);
-    let what = match (clocks.len(), apart) {
-        (2, apart) => format!(
-            "server {} is {} ahead of server {}",
-            early.1,
-            time(apart),
-            late.1
-        ),
-        (_, apart) if ahead > behind => {
-            format!("server {} is {} ahead of the others", early.1, time(apart))
-        }
-        (_, apart) => format!("server {} is {} behind the others", late.1, time(apart)),
+    let (middle, apart) = (clocks[clocks.len() / 2].0, time(apart));
+    let what = if clocks.len() == 2 {
+        format!("server {early} is {apart} ahead of server {late}")
+    } else if early_ms - middle > middle - late_ms {
+        format!("server {early} is {apart} ahead of the others")
+    } else {
+        format!("server {late} is {apart} behind the others")
     };
-    Some(Check::found(
-        State::Odd,
-        "clocks",
-        what,
-        "no lock ends early because of this, but the times in their logs can't be compared",
-        "check chrony or ntpd on that machine: `chronyc tracking`, `timedatectl`",
-    ))
+    let why = "no lock ends early because of this, but the times in their logs can't be compared";
+    let fix = "check chrony or ntpd on that machine: `chronyc tracking`, `timedatectl`";
+    Some(Check::odd("clocks", what).cause(why).fix(fix))
 }

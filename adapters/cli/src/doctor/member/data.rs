@@ -1,37 +1,16 @@
 //! Checks the data directory, which need not exist yet, and its volume.
 
-use crate::doctor::{Check, FREE_BYTES_MIN, SYNC_MS_MAX, State};
+use crate::doctor::{Check, FREE_BYTES_MIN, SYNC_MS_MAX, slow_disk};
 use rustix::fs::{Access, access};
 use std::fs::{File, TryLockError};
 use std::io::{self, Seek as _, Write as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Instant;
 
 /// How many syncs are measured.
 const SYNCS: u32 = 20;
 /// The file that a running server locks.
 const LOCK: &str = "LOCK";
-/// File systems that lose their data, or store it on another machine (statfs(2)).
-const FLEETING: [(u32, &str); 6] = [
-    (0x0102_1994, "in memory, and lost when the machine restarts"),
-    (0x8584_58f6, "in memory, and lost when the machine restarts"),
-    (
-        0x794c_7630,
-        "in the writable layer of a container, and lost with the container",
-    ),
-    (
-        0x6969,
-        "on another machine (NFS): its syncs may not reach a disk",
-    ),
-    (
-        0xff53_4d42,
-        "on another machine (CIFS): its syncs may not reach a disk",
-    ),
-    (
-        0xfe53_4d42,
-        "on another machine (SMB): its syncs may not reach a disk",
-    ),
-];
 
 pub(super) fn checks(data: &Path) -> Vec<Check> {
     let there = data.ancestors().find(|folder| folder.is_dir());
@@ -42,27 +21,12 @@ pub(super) fn checks(data: &Path) -> Vec<Check> {
         false => format!("{}, to be created in {},", data.display(), there.display()),
     };
     if is_in_use(data) {
-        return vec![Check::found(
-            State::Wrong,
-            "data",
-            format!("another process uses {name}"),
-            "only one server at a time can use a data directory",
-            "if this server is already running, check it with `tenure doctor` without --config; else set another `data`",
-        )];
+        return vec![Check::wrong("data", format!("another process uses {name}"))
+            .cause("only one server at a time can use a data directory")
+            .fix("if this server is already running, check it with `tenure doctor` without --config; else set another `data`")];
     }
     let mut checks = vec![writing(&name, there)];
-    checks.extend(foreign(data).map(|file| {
-        Check::found(
-            State::Wrong,
-            "data",
-            format!("{} can't be read and written", file.display()),
-            "it belongs to another user; perhaps the server was once started as root",
-            format!(
-                "chown -R USER {}, for the user that runs the server",
-                data.display()
-            ),
-        )
-    }));
+    checks.extend(foreign(data));
     checks.extend(fleeting(&name, there));
     checks.extend(room(&name, there));
     checks
@@ -76,20 +40,10 @@ fn is_in_use(data: &Path) -> bool {
 
 fn writing(name: &str, there: &Path) -> Check {
     match sync_time(there) {
-        Err(error) => Check::found(
-            State::Wrong,
-            "data",
-            format!("{name} can't be written"),
-            format!("{}: {error}", there.display()),
-            "create the directory, and give it to the user that runs the server",
-        ),
-        Ok(ms) if ms > SYNC_MS_MAX => Check::found(
-            State::Odd,
-            "data",
-            format!("{name}: a sync takes {ms:.1} ms"),
-            "every change waits for the disks of a majority",
-            "check which other programs write to that disk (iostat -x 1); a local SSD takes less than 10 ms",
-        ),
+        Err(error) => Check::wrong("data", format!("{name} can't be written"))
+            .cause(format!("{}: {error}", there.display()))
+            .fix("create the directory, and give it to the user that runs the server"),
+        Ok(ms) if ms > SYNC_MS_MAX => slow_disk("data", format!("{name}: a sync takes {ms:.1} ms")),
         Ok(ms) => {
             let what = format!("{name} is writable; a sync takes {ms:.1} ms");
             Check::good("data", what)
@@ -97,23 +51,33 @@ fn writing(name: &str, there: &Path) -> Check {
     }
 }
 
-/// A file that the current user cannot read and write.
-fn foreign(data: &Path) -> Option<PathBuf> {
+/// The result for a file that the current user cannot read and write.
+fn foreign(data: &Path) -> Option<Check> {
     let files = std::fs::read_dir(data).ok()?.flatten();
     let mut files = files.map(|file| file.path());
-    files.find(|file| access(file, Access::READ_OK | Access::WRITE_OK).is_err())
+    let file = files.find(|file| access(file, Access::READ_OK | Access::WRITE_OK).is_err())?;
+    let (file, data) = (file.display(), data.display());
+    let what = format!("{file} can't be read and written");
+    let why = "it belongs to another user; perhaps the server was once started as root";
+    let fix = format!("chown -R USER {data}, for the user that runs the server");
+    Some(Check::wrong("data", what).cause(why).fix(fix))
 }
 
+/// The result for a file system that loses its data, or stores it on another machine (statfs(2)).
 fn fleeting(name: &str, there: &Path) -> Option<Check> {
     let kind = rustix::fs::statfs(there).ok()?.f_type as u32;
-    let (_, where_it_is) = FLEETING.iter().find(|(fleeting, _)| *fleeting == kind)?;
-    Some(Check::found(
-        State::Odd,
-        "data",
-        format!("{name} is {where_it_is}"),
-        "a server that lost its data must not start again with an empty directory",
-        "set `data` to a directory on a disk of this machine",
-    ))
+    let where_it_is = match kind {
+        0x0102_1994 | 0x8584_58f6 => "in memory, and lost when the machine restarts",
+        0x794c_7630 => "in the writable layer of a container, and lost with the container",
+        0x6969 => "on another machine (NFS): its syncs may not reach a disk",
+        0xff53_4d42 => "on another machine (CIFS): its syncs may not reach a disk",
+        0xfe53_4d42 => "on another machine (SMB): its syncs may not reach a disk",
+        _ => return None,
+    };
+    let check = Check::odd("data", format!("{name} is {where_it_is}"))
+        .cause("a server that lost its data must not start again with an empty directory")
+        .fix("set `data` to a directory on a disk of this machine");
+    Some(check)
 }
 
 fn room(name: &str, there: &Path) -> Option<Check> {
@@ -122,13 +86,10 @@ fn room(name: &str, there: &Path) -> Option<Check> {
     if free >= FREE_BYTES_MIN {
         return Some(Check::good("data", format!("{} GiB free", free >> 30)));
     }
-    Some(Check::found(
-        State::Odd,
-        "data",
-        format!("{name}: only {} MiB free", free >> 20),
-        "the log and two snapshots may need more",
-        "free space, or set another `data`",
-    ))
+    let check = Check::odd("data", format!("{name}: only {} MiB free", free >> 20))
+        .cause("the log and two snapshots may need more")
+        .fix("free space, or set another `data`");
+    Some(check)
 }
 
 /// How long a sync of one block takes, in milliseconds. The file has no name, so it disappears in
