@@ -36,7 +36,7 @@ mod watches;
 pub use proof::{Proofs, Second, Secrets};
 
 use crate::config::{Config, Shared};
-use crate::ids::{Ballot, Boot, Fence, NodeId, Seed, Slot, ZoneId};
+use crate::ids::{Ballot, Boot, Fence, NodeId, Seed, Slot, Tag, ZoneId};
 use crate::limits;
 use crate::machine::level::Level;
 use crate::machine::{self, Form, Machine, codec};
@@ -56,7 +56,7 @@ use earlier::Earlier;
 use input::{Input, Space};
 use leaderless::Led;
 use outbox::Outbox;
-use output::{Halt, OperatorEvent, Output};
+use output::{Failure, Halt, OperatorEvent, Output, Reply};
 use pending::Pending;
 use rates::{Alarms, Rates};
 use readiness::Peers;
@@ -91,7 +91,10 @@ pub struct Node {
     proofs: Proofs,
     /// The IDs of the authorities whose API keys are accepted. If there are none, all are.
     authorities: Vec<String>,
+    /// What the replica has asked for in this step. Empty between steps.
     effects: Vec<Effect>,
+    /// The host's list of outputs during a step. Empty between steps.
+    out: Vec<Output>,
     limits: Limits,
     /// The seed of the machine's hash indexes.
     seed: Seed,
@@ -115,7 +118,7 @@ pub struct Limits {
 }
 
 /// Lengths of the queues that a server keeps for its own callers. When one is full, callers get
-/// [`output::Failure::Busy`].
+/// [`Failure::Busy`].
 #[derive(Clone, Copy, Debug)]
 pub struct Queues {
     /// Requests that wait for the log.
@@ -274,6 +277,7 @@ impl Node {
             proofs: Proofs::new(secrets),
             authorities: Vec::new(),
             effects: Vec::new(),
+            out: Vec::new(),
             limits: Limits::default(),
             seed,
             halted: false,
@@ -310,11 +314,11 @@ impl Node {
         if self.halted {
             return;
         }
-        let mut effects = core::mem::take(&mut self.effects);
-        self.take(input, &mut effects, out);
-        self.settle(&mut effects, out);
-        self.announce(out);
-        self.effects = effects;
+        core::mem::swap(&mut self.out, out);
+        self.take(input);
+        self.settle();
+        self.announce();
+        core::mem::swap(&mut self.out, out);
     }
 
     /// When the host must give [`Input::Tick`], if no other input comes earlier.
@@ -384,11 +388,11 @@ impl Node {
         })
     }
 
-    fn take(&mut self, input: Input, effects: &mut Vec<Effect>, out: &mut Vec<Output>) {
+    fn take(&mut self, input: Input) {
         let now = self.now;
         match input {
-            Input::Tick => self.tick(effects, out),
-            Input::Flush => self.flush(effects, out),
+            Input::Tick => self.tick(),
+            Input::Flush => self.flush(),
             Input::Peer {
                 from,
                 boot,
@@ -399,141 +403,152 @@ impl Node {
                     self.hear_digest(from, boot, *digest);
                 }
                 if let Message::Forward { proposals } = &mut message {
-                    self.admit(from, proposals, effects);
+                    self.admit(from, proposals);
                 }
-                self.replica.on_message(now, from, boot, message, effects);
+                self.replica
+                    .on_message(now, from, boot, message, &mut self.effects);
             }
-            Input::Link { peer, up } => self.replica.on_link(now, peer, up, effects),
+            Input::Link { peer, up } => self.replica.on_link(now, peer, up, &mut self.effects),
             Input::Durable { through } => {
                 self.replica.on_durable(now, through);
-                self.outbox.durable(through, out);
+                self.outbox.durable(through, &mut self.out);
             }
             Input::Promised { ballot } => {
-                self.outbox.promised(ballot, out);
-                self.replica.on_promise_durable(now, ballot, effects);
+                self.outbox.promised(ballot, &mut self.out);
+                self.replica
+                    .on_promise_durable(now, ballot, &mut self.effects);
             }
-            Input::Loaded { first, entries } => self.loaded(first, entries, effects, out),
-            Input::Space { space } => self.space(space, out),
-            Input::ChunkStored { slot, index } => self.chunk_stored(slot, index, effects),
-            Input::SnapshotDurable { id } => self.snapshot_durable(id, None, effects, out),
-            Input::SnapshotRestored { id, machine } => {
-                self.snapshot_durable(id, Some(machine), effects, out);
-            }
-            Input::SnapshotBad { id } => self.snapshot_bad(id, out),
-            Input::SnapshotFailed { id } => self.snapshot_failed(id, out),
-            Input::ChunkLoaded { id, index, bytes } => {
-                self.chunk_loaded(id, index, bytes, effects);
-            }
-            Input::HandOver { to } => self.replica.on_hand_over(now, to, effects),
+            Input::Loaded { first, entries } => self.loaded(first, entries),
+            Input::Space { space } => self.space(space),
+            Input::ChunkStored { slot, index } => self.chunk_stored(slot, index),
+            Input::SnapshotDurable { id } => self.snapshot_durable(id, None),
+            Input::SnapshotRestored { id, machine } => self.snapshot_durable(id, Some(machine)),
+            Input::SnapshotBad { id } => self.snapshot_bad(id),
+            Input::SnapshotFailed { id } => self.snapshot_failed(id),
+            Input::ChunkLoaded { id, index, bytes } => self.chunk_loaded(id, index, bytes),
+            Input::HandOver { to } => self.replica.on_hand_over(now, to, &mut self.effects),
             Input::Secrets {
                 secrets,
                 authorities,
-            } => self.rotated((&secrets, authorities), effects, out),
+            } => self.rotated(&secrets, authorities),
             Input::Stop => {
                 self.readiness.draining = true;
-                self.replica.on_stop(now, effects);
+                self.replica.on_stop(now, &mut self.effects);
             }
-            Input::Request { tag, request } => self.request(tag, request, effects, out),
-            Input::Gone { tag, returns } => self.gone(tag, returns, effects, out),
-            Input::Closed { conn } => self.closed(conn, effects),
+            Input::Request { tag, request } => self.request(tag, request),
+            Input::Gone { tag, returns } => self.gone(tag, returns),
+            Input::Closed { conn } => self.closed(conn),
         }
     }
 
-    fn tick(&mut self, effects: &mut Vec<Effect>, out: &mut Vec<Output>) {
-        self.replica.on_tick(self.now, effects);
+    fn tick(&mut self) {
+        self.replica.on_tick(self.now, &mut self.effects);
         self.tick_leader();
-        self.tick_pending(effects, out);
-        self.tick_reads(effects, out);
-        self.tick_digests(out);
-        self.tick_watches(out);
-        self.tick_levels(effects);
-        self.flush(effects, out);
+        self.tick_pending();
+        self.tick_reads();
+        self.tick_digests();
+        self.tick_watches();
+        self.tick_levels();
+        self.flush();
     }
 
-    fn flush(&mut self, effects: &mut Vec<Effect>, out: &mut Vec<Output>) {
+    fn flush(&mut self) {
         self.want_stamp();
-        self.leave_earlier(effects);
+        self.leave_earlier();
         if self.replica.is_ending() || self.replica.leads() && !self.machine.shared().is_settled() {
             let (shared, applied) = (self.machine.shared(), self.machine.applied());
-            self.replica.change_voters(shared, applied, effects);
+            self.replica
+                .change_voters(shared, applied, &mut self.effects);
         }
-        self.flush_reads(effects);
-        self.replica.on_flush(self.now, effects);
+        self.flush_reads();
+        self.replica.on_flush(self.now, &mut self.effects);
         let last = self.pending.last_command_id();
-        self.settle(effects, out);
+        self.settle();
         // A leader decides entries in a flush. The commands that follow from them, such as the confirm
         // of an offer, would otherwise wait for the next input.
         if self.pending.last_command_id() != last {
-            self.replica.on_flush(self.now, effects);
-            self.settle(effects, out);
+            self.replica.on_flush(self.now, &mut self.effects);
+            self.settle();
         }
-        self.sweep(out);
+        self.sweep();
     }
 
     /// Performs the effects that the replica requested and applies decided entries, until nothing
     /// is left to do.
-    fn settle(&mut self, effects: &mut Vec<Effect>, out: &mut Vec<Output>) {
+    fn settle(&mut self) {
         loop {
-            let batch = core::mem::take(effects);
-            for effect in batch {
-                self.perform(effect, effects, out);
+            for effect in core::mem::take(&mut self.effects) {
+                self.perform(effect);
             }
-            self.apply_decided(effects, out);
-            self.start_disk_reads(effects, out);
-            if effects.is_empty() {
+            self.apply_decided();
+            self.start_disk_reads();
+            if self.effects.is_empty() {
                 break;
             }
         }
     }
 
-    fn perform(&mut self, effect: Effect, effects: &mut Vec<Effect>, out: &mut Vec<Output>) {
-        let mut report = |event| out.push(Output::Event(event));
+    fn perform(&mut self, effect: Effect) {
         match effect {
             Effect::Send { to, message, until } => {
-                self.outbox.until(until, Output::Send { to, message }, out);
+                self.outbox
+                    .until(until, Output::Send { to, message }, &mut self.out);
             }
-            Effect::Append { number, record } => out.push(Output::Append { number, record }),
+            Effect::Append { number, record } => self.out.push(Output::Append { number, record }),
             Effect::Promise { ballot, membership } => {
-                out.push(Output::Promise { ballot, membership });
+                self.out.push(Output::Promise { ballot, membership });
             }
             Effect::Load { peer, from } => self.disk_reads.want_entries(peer, from),
             Effect::LoadChunk { peer, id, index } => self.disk_reads.want_chunk(peer, id, index),
-            Effect::Receive(chunk) => self.receive(chunk, out),
-            Effect::Abandon { id } => self.abandon(id, out),
-            Effect::Refused { numbers, reason } => self.refused(&numbers, reason, out),
+            Effect::Receive(chunk) => self.receive(chunk),
+            Effect::Abandon { id } => self.abandon(id),
+            Effect::Refused { numbers, reason } => self.refused(&numbers, reason),
             Effect::Unsent { numbers } => self.pending.unsent(&numbers),
             Effect::ReadAt { nonce, slot, stamp } => {
                 self.reads.answered(nonce, (slot, stamp), self.now);
-                self.answer_reads(out);
+                self.answer_reads();
             }
             Effect::Decided { slot, took, traces } => {
-                report(OperatorEvent::Decided { slot, took, traces })
+                self.report(OperatorEvent::Decided { slot, took, traces })
             }
             Effect::Leading { ballot } => {
-                report(OperatorEvent::Leading { ballot });
-                self.new_leader(effects);
+                self.report(OperatorEvent::Leading { ballot });
+                self.new_leader();
             }
             Effect::Following { leader } => {
-                report(OperatorEvent::Following { leader });
+                self.report(OperatorEvent::Following { leader });
                 if leader.is_some() {
-                    self.new_leader(effects);
+                    self.new_leader();
                 }
             }
-            Effect::HandingOver { to, why } => report(OperatorEvent::HandingOver { to, why }),
+            Effect::HandingOver { to, why } => self.report(OperatorEvent::HandingOver { to, why }),
             Effect::ClockOff { node, ahead_ms } => {
-                report(OperatorEvent::ClockOff { node, ahead_ms })
+                self.report(OperatorEvent::ClockOff { node, ahead_ms })
             }
-            Effect::KeepsLeading { to } => report(OperatorEvent::KeepsLeading { to }),
+            Effect::KeepsLeading { to } => self.report(OperatorEvent::KeepsLeading { to }),
             Effect::Reverted { peer, acked, upto } => {
-                report(OperatorEvent::Reverted { peer, acked, upto })
+                self.report(OperatorEvent::Reverted { peer, acked, upto })
             }
-            Effect::TwoValues { slot, ballot } => self.halt(Halt::TwoValues { slot, ballot }, out),
+            Effect::TwoValues { slot, ballot } => self.halt(Halt::TwoValues { slot, ballot }),
         }
     }
 
-    fn halt(&mut self, reason: Halt, out: &mut Vec<Output>) {
+    fn reply(&mut self, tag: Tag, reply: Reply) {
+        self.out.push(Output::Reply { tag, reply });
+    }
+
+    /// Answers a request that got no answer from the log.
+    fn fail(&mut self, tag: Tag, failure: Failure) {
+        self.reply(tag, Reply::Failed(failure));
+    }
+
+    fn report(&mut self, event: OperatorEvent) {
+        self.out.push(Output::Event(event));
+    }
+
+    fn halt(&mut self, reason: Halt) {
         self.halted = true;
-        out.push(Output::Halt { reason });
+        self.out.push(Output::Halt { reason });
     }
 }
 

@@ -9,8 +9,8 @@ use tenure_core::machine::command::Client;
 use tenure_core::node::input::{Ask, Token};
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::wire::client::{
-    AnswerError, Asked, ClientConnection, Heard, REQUESTS_MAX, ServerConnection, ServerMessage,
-    StreamError,
+    AnswerError, Asked, ClientConnection, Heard, REQUESTS_MAX, ReadPoint, ServerConnection,
+    ServerMessage, StreamError,
 };
 
 /// The memory limit, as a multiple of the input. The worst case is a command of two bytes that gets
@@ -243,25 +243,20 @@ fn resay(word: &ServerMessage) -> Option<ServerMessage> {
             slot,
             unheard: None,
         },
-        ServerMessage::Lock {
-            view, slot, stamp, ..
-        } => Reply::Lock { view, slot, stamp },
-        ServerMessage::Verdict {
-            verdict,
-            slot,
-            stamp,
-            ..
-        } => Reply::Verdict {
+        ServerMessage::Lock(ReadPoint { slot, stamp, .. }, view) => {
+            Reply::Lock { view, slot, stamp }
+        }
+        ServerMessage::Verdict(ReadPoint { slot, stamp, .. }, verdict) => Reply::Verdict {
             verdict,
             slot,
             stamp,
         },
-        ServerMessage::Locks {
-            page, slot, stamp, ..
-        } => Reply::Locks { page, slot, stamp },
-        ServerMessage::Position {
-            place, slot, stamp, ..
-        } => Reply::Position { place, slot, stamp },
+        ServerMessage::Locks(ReadPoint { slot, stamp, .. }, page) => {
+            Reply::Locks { page, slot, stamp }
+        }
+        ServerMessage::Position(ReadPoint { slot, stamp, .. }, place) => {
+            Reply::Position { place, slot, stamp }
+        }
         ServerMessage::Events { past, slot, stamp } => Reply::Events { past, slot, stamp },
         ServerMessage::SessionContents {
             belongings,
@@ -273,7 +268,7 @@ fn resay(word: &ServerMessage) -> Option<ServerMessage> {
             slot,
         },
         ServerMessage::Hello { .. }
-        | ServerMessage::Explained { .. }
+        | ServerMessage::Explained(..)
         | ServerMessage::Pong
         | ServerMessage::Reset
         | ServerMessage::Resumed { .. }

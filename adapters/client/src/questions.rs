@@ -44,18 +44,13 @@ pub struct Servers {
 
 /// Sends a query, and takes the value out of the message that answers it.
 macro_rules! seen {
-    ($client:expr, $ask:expr, $word:ident { $value:ident }) => {
+    ($client:expr, $ask:expr, $word:ident) => {
         match $client.call(Want::Ask($ask)).await?.word {
-            ServerMessage::$word {
-                $value: value,
-                slot,
-                stamp,
-                is_stale,
-            } => Ok(Seen {
+            ServerMessage::$word(at, value) => Ok(Seen {
                 value,
-                slot,
-                stamp,
-                is_stale,
+                slot: at.slot,
+                stamp: at.stamp,
+                is_stale: at.is_stale,
             }),
             _ => Err(Error::Confused),
         }
@@ -69,7 +64,7 @@ impl Client {
     ///
     /// No server answered.
     pub async fn inspect(&self, key: Key) -> Result<Seen<LockView>, Error> {
-        seen!(self, Ask::Read(Query::Inspect { key }), Lock { view })
+        seen!(self, Ask::Read(Query::Inspect { key }), Lock)
     }
 
     /// The state of a lock as one server knows it. The server answers at once, also without a
@@ -80,7 +75,7 @@ impl Client {
     ///
     /// No server answered.
     pub async fn inspect_stale(&self, key: Key) -> Result<Seen<LockView>, Error> {
-        seen!(self, Ask::Stale(Query::Inspect { key }), Lock { view })
+        seen!(self, Ask::Stale(Query::Inspect { key }), Lock)
     }
 
     /// Checks whether a grant still holds the lock, for a client other than its holder: by its
@@ -93,7 +88,7 @@ impl Client {
     /// The token is wrong (`codes::BAD_PROOF`), or no server answered.
     pub async fn verify(&self, grant: impl Into<Verify> + Send) -> Result<Seen<Verdict>, Error> {
         let ask = Ask::Read(Query::Verify(grant.into()));
-        seen!(self, ask, Verdict { verdict })
+        seen!(self, ask, Verdict)
     }
 
     /// A page of the locks that are held or waited for. Linearizable.
@@ -102,7 +97,7 @@ impl Client {
     ///
     /// No server answered.
     pub async fn list(&self, listing: Listing) -> Result<Seen<Page>, Error> {
-        seen!(self, Ask::Read(Query::List(listing)), Locks { page })
+        seen!(self, Ask::Read(Query::List(listing)), Locks)
     }
 
     /// A page of locks as one server knows them. See [`Self::inspect_stale`].
@@ -111,7 +106,7 @@ impl Client {
     ///
     /// No server answered.
     pub async fn list_stale(&self, listing: Listing) -> Result<Seen<Page>, Error> {
-        seen!(self, Ask::Stale(Query::List(listing)), Locks { page })
+        seen!(self, Ask::Stale(Query::List(listing)), Locks)
     }
 
     /// The position of a waiting claim, the clients before it, and about how long it will wait.
@@ -122,7 +117,7 @@ impl Client {
     /// No server answered.
     pub async fn place(&self, ticket: TicketId) -> Result<Seen<Option<PlaceView>>, Error> {
         let ask = Ask::Read(Query::Position { ticket });
-        seen!(self, ask, Position { place })
+        seen!(self, ask, Position)
     }
 
     /// Waits until the position of a claim differs from `position`, which may be 0, or the claim
@@ -140,7 +135,7 @@ impl Client {
         let what = Watched::Position { ticket, position };
         let wait_ms = WATCH_MS_MAX;
         let ask = Ask::Watch(Watch { what, wait_ms });
-        seen!(self, ask, Position { place })
+        seen!(self, ask, Position)
     }
 
     /// Tells what a request would result in now: success, a wait or a refusal, and which clients
@@ -155,7 +150,7 @@ impl Client {
             ask: Box::new(ask),
             is_stale: false,
         };
-        seen!(self, ask, Explained { explained })
+        seen!(self, ask, Explained)
     }
 
     /// The past events of locks, as far as the servers remember: which clients held, waited, or

@@ -8,6 +8,7 @@ use crate::machine::answer::{Answer, Grant};
 use crate::machine::command;
 use crate::node::input::{Ask, Proof, Token};
 use crate::time::HostTime;
+use crate::token::SessionText;
 use crate::wire::client::{AnswerError, Rejection, ServerMessage};
 use crate::wire::codes;
 use crate::wire::codes::Outcome;
@@ -128,9 +129,7 @@ impl Client {
         if let ServerMessage::Resumed { .. } = word {
             return self.session_resumed();
         }
-        if let (Kind::Renewal(fence), ServerMessage::Verdict { verdict, .. }) =
-            (pending.kind, &word)
-        {
+        if let (Kind::Renewal(fence), ServerMessage::Verdict(_, verdict)) = (pending.kind, &word) {
             if self.no_more_renewing(fence, id) {
                 self.left(sent, verdict);
             }
@@ -141,11 +140,12 @@ impl Client {
         };
         match (answer, *token) {
             (Answer::SessionOpened { session, ttl_ms }, Some(secret)) => {
-                self.session_opened(sent, (*session, secret), *ttl_ms);
+                let session = *session;
+                self.session_opened(sent, SessionText { session, secret }, *ttl_ms);
             }
             (Answer::KeptAlive { ttl_ms, taken, .. }, _) => {
                 self.session.keeping = None;
-                self.session_kept(sent, (*ttl_ms, taken));
+                self.session_kept(sent, *ttl_ms, taken);
             }
             (
                 Answer::Renewed {
@@ -162,17 +162,13 @@ impl Client {
                 }
             }
             (Answer::Granted(grant), Some(token)) => match pending.kind {
-                Kind::Call(_) if pending.terms.by_proof => {
-                    self.finish(pending.kind, Ok(word));
-                }
+                Kind::Call(_) if pending.terms.by_proof => self.finish(pending.kind, Ok(word)),
                 Kind::Call(call) => {
-                    let grant = grant.clone();
+                    let granted = (&grant.clone(), token);
                     if let Ask::Convert(convert) = &pending.ask {
-                        let of = (convert.fence, call);
-                        return self.converted(of, (&grant, token), word);
+                        return self.converted((convert.fence, call), granted, word);
                     }
-                    let (call, grant) = ((call, pending.terms.renew), (&grant, token));
-                    self.granted(sent, call, grant, word);
+                    self.granted(sent, (call, pending.terms.renew), granted, word);
                 }
                 Kind::Quiet | Kind::Open | Kind::Resume | Kind::KeepAlive | Kind::Renewal(_) => {
                     self.granted_to_nobody(&pending.ask, (grant, token));
@@ -315,11 +311,11 @@ fn speaks_of_all(now: HostTime, pending: &Pending, no: &Rejection) -> bool {
 const fn proves_quorum(word: &ServerMessage) -> bool {
     match word {
         ServerMessage::Decided { .. } | ServerMessage::SessionContents { .. } => true,
-        ServerMessage::Lock { is_stale, .. }
-        | ServerMessage::Verdict { is_stale, .. }
-        | ServerMessage::Locks { is_stale, .. }
-        | ServerMessage::Position { is_stale, .. }
-        | ServerMessage::Explained { is_stale, .. } => !*is_stale,
+        ServerMessage::Lock(at, _)
+        | ServerMessage::Verdict(at, _)
+        | ServerMessage::Locks(at, _)
+        | ServerMessage::Position(at, _)
+        | ServerMessage::Explained(at, _) => !at.is_stale,
         ServerMessage::Hello { .. }
         | ServerMessage::Pong
         | ServerMessage::Reset

@@ -44,7 +44,11 @@ impl Client {
         let mut pending = Pending::new(Kind::Call(call), ask, give_up);
         pending.terms = terms;
         let id = self.new_id();
-        self.note_conversion(&pending.ask, id);
+        if let Ask::Convert(convert) = &pending.ask
+            && let Some(hold) = self.holds.get_mut(&convert.fence)
+        {
+            hold.converting = Some(id);
+        }
         self.calls.insert(call, id);
         self.wake_by(give_up);
         let claims = matches!(pending.ask, Ask::Acquire(_));
@@ -127,14 +131,6 @@ impl Client {
             terms.wait = Duration::from_millis(watch.wait_ms);
         }
         Ok(())
-    }
-
-    fn note_conversion(&mut self, ask: &Ask, id: RequestId) {
-        if let Ask::Convert(convert) = ask
-            && let Some(hold) = self.holds.get_mut(&convert.fence)
-        {
-            hold.converting = Some(id);
-        }
     }
 
     fn close(&mut self) -> Result<Ask, Failed> {
@@ -445,7 +441,9 @@ impl Client {
             return self.drop_pending(id);
         };
         pending.give_up = HostTime::MAX;
-        self.lose_converted(fence);
+        // The client releases the old grant, and also the new one once it knows of one. A lease
+        // would show at its renewal what happened. The keep-alives of a session do not.
+        self.give_up_hold(fence, Loss::Converted);
     }
 
     fn drop_pending(&mut self, id: RequestId) {

@@ -132,6 +132,10 @@ impl Client {
         }
     }
 
+    fn tell(&mut self, fence: Fence, news: News) {
+        self.out.push(Output::Grant { fence, news });
+    }
+
     /// When to warn the caller that the grant may be lost. `None` if the grant has no end, or one
     /// that the caller knows.
     fn jeopardy_at(&self, hold: &Hold) -> Option<HostTime> {
@@ -237,13 +241,10 @@ impl Client {
         let news = self.news_of(&hold);
         let news = if hold.jeopardy { News::Jeopardy } else { news };
         self.put_back(hold);
-        self.out.push(Output::Grant {
-            fence: old,
-            news: News::Lost(Loss::Converted),
-        });
+        self.tell(old, News::Lost(Loss::Converted));
         // The caller relies on the grant already, as far as it may.
         self.answer(call, Ok(word));
-        self.out.push(Output::Grant { fence, news });
+        self.tell(fence, news);
         self.wake_by(self.now);
     }
 
@@ -282,10 +283,9 @@ impl Client {
         let end = until.unwrap_or(HostTime::MAX);
         let next = jeopardy_at.min(hold.renew_at).min(end);
         for handing in core::mem::take(&mut hold.handing) {
-            let (call, word) = (handing.call, handing.word);
-            self.answer(call, Ok(word));
+            self.answer(handing.call, Ok(handing.word));
         }
-        self.out.push(Output::Grant { fence, news });
+        self.tell(fence, news);
         self.wake_by(next);
     }
 
@@ -312,16 +312,9 @@ impl Client {
         hold.is_some_and(|hold| hold.converting.is_some())
     }
 
-    /// Gives up a grant whose conversion has had no answer for long. The client releases it, and
-    /// also the new grant once it knows of one. A lease would show at its renewal what happened.
-    /// The keep-alives of a session do not.
-    pub(super) fn lose_converted(&mut self, fence: Fence) {
-        self.give_up_hold(fence, Loss::Converted);
-    }
-
     /// Reports a grant as lost and releases it, because the servers may still hold it. If a caller
     /// may still work under it, the release waits for the lock delay.
-    fn give_up_hold(&mut self, fence: Fence, loss: Loss) {
+    pub(super) fn give_up_hold(&mut self, fence: Fence, loss: Loss) {
         let Some(hold) = self.holds.get(&fence) else {
             return;
         };
@@ -407,8 +400,7 @@ impl Client {
     pub(super) fn lose(&mut self, fence: Fence, loss: Loss) -> Option<Proof> {
         let mut hold = self.holds.remove(&fence)?;
         if !hold.is_unheard() {
-            let news = News::Lost(loss);
-            self.out.push(Output::Grant { fence, news });
+            self.tell(fence, News::Lost(loss));
         }
         for handing in core::mem::take(&mut hold.handing) {
             let failed = match loss {
@@ -533,8 +525,7 @@ impl Client {
         if self.now < at {
             return self.wake_by(at);
         }
-        let news = News::Jeopardy;
-        self.out.push(Output::Grant { fence, news });
+        self.tell(fence, News::Jeopardy);
         if let Some(hold) = self.holds.get_mut(&fence) {
             hold.jeopardy = true;
         }

@@ -88,7 +88,7 @@ impl ConnectionDeadline {
 }
 
 impl Open {
-    /// A session that an earlier client opened. Its deadline is unknown.
+    /// A session whose deadline is unknown, such as one that an earlier client opened.
     const fn found(of: SessionText) -> Self {
         Self {
             id: of.session,
@@ -195,12 +195,7 @@ impl Client {
     }
 
     /// Handles the answer that the session is open. It was first asked for at `sent`.
-    pub(super) fn session_opened(
-        &mut self,
-        sent: HostTime,
-        (id, secret): (SessionId, Token),
-        ttl_ms: u64,
-    ) {
+    pub(super) fn session_opened(&mut self, sent: HostTime, of: SessionText, ttl_ms: u64) {
         let ttl = Duration::from_millis(ttl_ms);
         let settings = self.settings.session.as_ref();
         let grace_ms = settings.and_then(|settings| settings.grace_ms);
@@ -218,14 +213,11 @@ impl Client {
             sent.plus(ttl / 3)
         };
         self.session.open = Some(Open {
-            id,
-            secret,
             ttl,
             until: belief::until(sent, ttl),
             near,
             keep_at,
-            taken: Vec::new(),
-            closing: false,
+            ..Open::found(of)
         });
         self.unanswered.clear();
         self.next_seq = RequestSeq::new(1);
@@ -241,7 +233,7 @@ impl Client {
 
     /// Handles the answer to a keep-alive that was sent at `sent`. Grants in `taken` are not
     /// extended.
-    pub(super) fn session_kept(&mut self, sent: HostTime, (ttl_ms, taken): (u64, &[Taken])) {
+    pub(super) fn session_kept(&mut self, sent: HostTime, ttl_ms: u64, taken: &[Taken]) {
         let Some(open) = &mut self.session.open else {
             return;
         };

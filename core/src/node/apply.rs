@@ -2,7 +2,7 @@
 
 use super::Node;
 use super::output::{Failure, Halt, OperatorEvent, Output, Reply};
-use super::pending::{AbandonedTicket, ReplyTo, Waiting, comes_back, say_unknown};
+use super::pending::{AbandonedTicket, ReplyTo, Waiting, comes_back};
 use super::rights::leave_out_others;
 use crate::entry::Entry;
 use crate::ids::{Slot, Tag, TicketId, ZoneId};
@@ -10,7 +10,6 @@ use crate::machine::answer::{Answer, Event, Grant, Loss, Refusal};
 use crate::machine::command::{Client, CommandId, Life, Operation, Unheard};
 use crate::machine::level::Level;
 use crate::machine::{Form, Found};
-use crate::replica::Effect;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
@@ -19,7 +18,7 @@ const WAITED: u64 = 0;
 
 impl Node {
     /// Applies decided entries in order, as far as they are in memory, and loads the others.
-    pub(super) fn apply_decided(&mut self, effects: &mut Vec<Effect>, out: &mut Vec<Output>) {
+    pub(super) fn apply_decided(&mut self) {
         let before = self.machine.applied();
         while self.machine.applied() < self.replica.decided() && !self.halted {
             let slot = self.machine.applied().next();
@@ -27,17 +26,17 @@ impl Node {
                 self.load_own(slot);
                 break;
             };
-            self.apply(slot, &entry, effects, out);
+            self.apply(slot, &entry);
         }
-        self.tell_applied(before, out);
+        self.tell_applied(before);
     }
 
     /// Answers the callers that wait for entries which were applied since `before`.
-    pub(super) fn tell_applied(&mut self, before: Slot, out: &mut Vec<Output>) {
+    pub(super) fn tell_applied(&mut self, before: Slot) {
         if self.machine.applied() != before {
             self.hear_applied();
-            self.answer_reads(out);
-            self.tell_watchers(out);
+            self.answer_reads();
+            self.tell_watchers();
         }
     }
 
@@ -49,7 +48,7 @@ impl Node {
     }
 
     /// Announces a new configuration, whether it came by the log or by a snapshot.
-    pub(super) fn announce(&mut self, out: &mut Vec<Output>) {
+    pub(super) fn announce(&mut self) {
         let (shared, known) = (self.machine.shared(), self.config.shared());
         // A server that has just joined knows the members from a newer configuration than its log
         // has reached.
@@ -62,114 +61,103 @@ impl Node {
         }
         if self.replica.config().epoch() != self.config.epoch() {
             let membership = self.replica.config().membership().clone();
-            out.push(Output::Event(OperatorEvent::Epoch { membership }));
+            self.report(OperatorEvent::Epoch { membership });
         }
         self.config = self.replica.config().clone();
-        out.push(Output::Configured {
+        self.out.push(Output::Configured {
             config: Box::new(self.config.clone()),
         });
-        self.halt_if_removed(out);
-        self.halt_if_role_changed(out);
+        self.halt_if_removed();
+        self.halt_if_role_changed();
     }
 
     /// Stops this server if an epoch has begun in which it has another role: it keeps the locks and
     /// did not before, or the other way round. The host then opens it again from its disk, in the
     /// new role. Nothing is lost, because no message depended on the old role.
-    fn halt_if_role_changed(&mut self, out: &mut Vec<Output>) {
+    fn halt_if_role_changed(&mut self) {
         let (me, membership) = (self.config.me(), self.config.membership());
         // A server that leaves the cluster does not need to change its role.
         let is_member = self.config.shared().member(me).is_some();
         let is_right = Form::of(membership, me) == self.machine.form();
         if is_member && !is_right && !self.halted {
             let epoch = membership.epoch();
-            self.halt(Halt::Role { epoch }, out);
+            self.halt(Halt::Role { epoch });
         }
     }
 
     /// Stops a server that was removed from the cluster, once the others no longer need its data
     /// (rule 30).
-    fn halt_if_removed(&mut self, out: &mut Vec<Output>) {
+    fn halt_if_removed(&mut self) {
         let (me, shared) = (self.config.me(), self.machine.shared());
         let mut known = shared.members().iter().chain(shared.leaving());
         let was_member = me <= shared.node_last();
         if was_member && !known.any(|member| member.node == me) {
             let change = shared.mark().change;
-            self.halt(Halt::Removed { change }, out);
+            self.halt(Halt::Removed { change });
         }
     }
 
-    pub(super) fn apply(
-        &mut self,
-        slot: Slot,
-        entry: &Entry,
-        effects: &mut Vec<Effect>,
-        out: &mut Vec<Output>,
-    ) {
+    pub(super) fn apply(&mut self, slot: Slot, entry: &Entry) {
         let mut events = Vec::new();
         let change = self.machine.shared().mark().change;
         self.machine.apply(slot, entry, &mut events);
         if self.replica.has_made(slot) {
             let ended = self.machine.ended().iter().copied();
-            out.extend(ended.map(|ended| Output::Event(OperatorEvent::Ended(ended))));
+            self.out
+                .extend(ended.map(|ended| Output::Event(OperatorEvent::Ended(ended))));
         }
         self.open_snapshot_if_due();
         self.note_digest();
         let has_new_rights = self.machine.has_new_rights(change);
         if has_new_rights {
-            self.doubt_timeouts(&events, out);
+            self.doubt_timeouts(&events);
         }
         for event in events {
-            self.tell(slot, event, effects, out);
+            self.tell(slot, event);
         }
         if has_new_rights {
-            self.judge_waiting(effects, out);
+            self.judge_waiting();
         }
     }
 
     /// Handles one event of an applied entry. Every server sees every event, and answers its own
     /// callers.
-    fn tell(&mut self, slot: Slot, event: Event, effects: &mut Vec<Effect>, out: &mut Vec<Output>) {
+    fn tell(&mut self, slot: Slot, event: Event) {
         match event {
             Event::Answered { command_id, answer } => {
                 self.hear_own(command_id);
                 if let Some(waiting) = self.pending.answered(command_id) {
-                    self.answer((slot, command_id), &waiting, answer, effects, out);
+                    self.answer(slot, command_id, &waiting, answer);
                 }
             }
             Event::Offered { ticket } | Event::PassedOver { ticket } => {
                 // The caller is still connected: the ticket becomes a grant, or returns to its
                 // position in the queue (rule 32).
                 if let Some(zone) = self.pending.zone_of_waiter(ticket) {
-                    self.order(zone, Operation::Confirm { ticket }, effects);
+                    self.order(zone, Operation::Confirm { ticket });
                 }
             }
-            Event::Ended { ticket, answer } => self.tell_end((slot, ticket), &answer, effects, out),
+            Event::Ended { ticket, answer } => self.tell_end(slot, ticket, &answer),
             Event::Lost {
                 keys,
                 fence,
                 loss: Loss::Forced(cause),
                 ..
-            } => {
-                let note = OperatorEvent::Forced { keys, fence, cause };
-                out.push(Output::Event(note));
-            }
+            } => self.report(OperatorEvent::Forced { keys, fence, cause }),
             Event::Revoked {
                 keys,
                 fence,
                 until,
                 cause,
                 ..
-            } => {
-                let note = OperatorEvent::Revoked {
-                    keys,
-                    fence,
-                    left: until.since(self.machine.stamp()),
-                    cause,
-                };
-                out.push(Output::Event(note));
-            }
+            } => self.report(OperatorEvent::Revoked {
+                keys,
+                fence,
+                left: until.since(self.machine.stamp()),
+                cause,
+            }),
             Event::SessionKilled { session, cause } => {
-                out.push(Output::Event(OperatorEvent::Killed { session, cause }));
+                self.report(OperatorEvent::Killed { session, cause });
             }
             Event::Lost {
                 loss: Loss::Expired | Loss::Killed,
@@ -182,13 +170,7 @@ impl Node {
     /// Answers the callers of a claim that no longer waits. A caller that lost its right to the
     /// locks meanwhile gets no grant. A caller that converts a grant is always answered: its old
     /// token is void, and it needs the new one to release the lock.
-    fn tell_end(
-        &mut self,
-        (slot, ticket): (Slot, TicketId),
-        answer: &Answer,
-        effects: &mut Vec<Effect>,
-        out: &mut Vec<Output>,
-    ) {
+    fn tell_end(&mut self, slot: Slot, ticket: TicketId, answer: &Answer) {
         let line = self.pending.ended(ticket);
         let abandoned = self.pending.was_abandoned(ticket);
         let granted = if let Answer::Granted(grant) = answer {
@@ -215,43 +197,36 @@ impl Node {
                 Client::Key(_) | Client::Session { .. } => Failure::Unknown,
             });
             if let Some(why) = barred.or(is_left.then_some(Failure::Unknown)) {
-                out.push(Output::failed(tag, why));
+                self.fail(tag, why);
                 // Another server may have told the client.
                 unheard = Some(client);
             } else {
                 is_heard = true;
                 let asked = (if is_alone { client } else { Client::None }, WAITED);
-                self.say((slot, line.zone), tag, asked, answer.clone(), out);
+                self.say((slot, line.zone), tag, asked, answer.clone());
             }
         }
         if let (Some(client), Some(grant), false) = (unheard, granted, is_heard) {
-            self.give_back(client, (grant, WAITED), effects);
+            self.give_back(client, grant, WAITED);
         }
     }
 
-    fn answer(
-        &mut self,
-        (slot, command_id): (Slot, CommandId),
-        waiting: &Waiting,
-        mut answer: Answer,
-        effects: &mut Vec<Effect>,
-        out: &mut Vec<Output>,
-    ) {
+    fn answer(&mut self, slot: Slot, command_id: CommandId, waiting: &Waiting, mut answer: Answer) {
         let caller = &waiting.caller;
         if let (false, Answer::Queued { ticket, .. }) = (caller.is_request, &answer) {
-            self.dismiss_overtaken((caller.zone, *ticket), caller.tag, out);
+            self.dismiss_overtaken(caller.zone, *ticket, caller.tag);
         }
         let Some(tag) = caller.tag else {
-            return self.undo((caller, command_id.seq), &answer, effects);
+            return self.undo(caller, command_id.seq, &answer);
         };
         let asked = (caller.client, command_id.seq);
         if !caller.is_request {
             // The caller of a waiting claim leaves with this answer.
             self.pending.let_go(tag);
-            return self.say((slot, caller.zone), tag, asked, answer, out);
+            return self.say((slot, caller.zone), tag, asked, answer);
         }
         if answer == Answer::Refused(Refusal::Outdated) {
-            return self.ask_again(tag, waiting, effects, out);
+            return self.ask_again(tag, waiting);
         }
         if let Answer::Refused(refusal) = &mut answer {
             leave_out_others(refusal, &self.sight((&caller.identity, caller.zone)));
@@ -261,46 +236,36 @@ impl Node {
             self.pending.wait(*ticket, tag, caller, command_id.seq);
         }
         if let Answer::Offered { ticket } = answer {
-            self.order(caller.zone, Operation::Confirm { ticket }, effects);
+            self.order(caller.zone, Operation::Confirm { ticket });
         } else {
-            self.say((slot, caller.zone), tag, asked, answer, out);
+            self.say((slot, caller.zone), tag, asked, answer);
         }
     }
 
     /// Tells the callers of a claim to ask again if the log does not know of them. That happens when
     /// a later copy of their request overtook them, and its caller left: the report of that covers
     /// all earlier requests. The claim keeps its position.
-    fn dismiss_overtaken(
-        &mut self,
-        (zone, ticket): (ZoneId, TicketId),
-        leaving: Option<Tag>,
-        out: &mut Vec<Output>,
-    ) {
+    fn dismiss_overtaken(&mut self, zone: ZoneId, ticket: TicketId, leaving: Option<Tag>) {
         if self.machine.lacks_caller_at(zone, ticket, self.config.me()) {
             let mut tags = self.pending.staying(ticket);
             tags.retain(|tag| Some(*tag) != leaving);
             tags.iter().for_each(|tag| self.pending.let_go(*tag));
-            say_unknown(tags, out);
+            self.say_unknown(tags);
         }
     }
 
     /// Handles the answer to a request whose caller has disconnected, and takes back what is of no
     /// use without the caller. A converted grant is kept: it replaces the one that the client held,
     /// and lasts as long as that would have.
-    fn undo(
-        &mut self,
-        (caller, number): (&ReplyTo, u64),
-        answer: &Answer,
-        effects: &mut Vec<Effect>,
-    ) {
+    fn undo(&mut self, caller: &ReplyTo, number: u64, answer: &Answer) {
         if !caller.is_request {
             return;
         }
-        self.detach_if_gone(caller.zone, answer, effects);
+        self.detach_if_gone(caller.zone, answer);
         let comes_back = comes_back(caller.client, caller.returns);
         if let Answer::Granted(grant) = answer {
             if !caller.converts && !comes_back {
-                self.give_back(caller.client, (grant, number), effects);
+                self.give_back(caller.client, grant, number);
             }
         } else if let Answer::Queued { ticket, .. } | Answer::Offered { ticket } = answer {
             // Another caller of this server may wait for the same claim.
@@ -317,18 +282,17 @@ impl Node {
                 last: number,
                 client: caller.client,
             };
-            self.desert(abandoned, caller.returns, effects);
+            self.desert(abandoned, caller.returns);
         }
     }
 
     /// Answers a caller. `asked` is its client with the number of its request.
     fn say(
-        &self,
+        &mut self,
         (slot, zone): (Slot, ZoneId),
         tag: Tag,
         asked: (Client, u64),
         answer: Answer,
-        out: &mut Vec<Output>,
     ) {
         let (mut token, mut unheard) = (None, None);
         if let Answer::Granted(grant) = &answer {
@@ -343,7 +307,7 @@ impl Node {
             slot,
             unheard,
         };
-        out.push(Output::Reply { tag, reply });
+        self.reply(tag, reply);
     }
 
     /// What to report if a client does not get the answer with this grant. Only a grant without a
@@ -360,12 +324,7 @@ impl Node {
 
     /// Handles a grant for which this server has no caller. Without a key or session no client can
     /// ask for the grant again, so it is released.
-    fn give_back(
-        &mut self,
-        client: Client,
-        (grant, request): (&Grant, u64),
-        effects: &mut Vec<Effect>,
-    ) {
+    fn give_back(&mut self, client: Client, grant: &Grant, request: u64) {
         let operation = if client == Client::None {
             Some(Operation::Release {
                 key: grant.key().clone(),
@@ -377,27 +336,21 @@ impl Node {
             unheard.map(Operation::Unheard)
         };
         if let Some(operation) = operation {
-            self.order(grant.zone, operation, effects);
+            self.order(grant.zone, operation);
         }
     }
 
     /// A caller disconnected. If it `returns`, it gets one more answer once the log knows: from
     /// then on its claim does not depend on this server. Until then it still waits here, and may get
     /// the lock.
-    pub(super) fn gone(
-        &mut self,
-        tag: Tag,
-        returns: bool,
-        effects: &mut Vec<Effect>,
-        out: &mut Vec<Output>,
-    ) {
+    pub(super) fn gone(&mut self, tag: Tag, returns: bool) {
         self.reads.gone(tag);
         self.watches.gone(tag);
         let Some(abandoned) = self.pending.gone(tag, returns) else {
             return;
         };
         let AbandonedTicket { zone, ticket, .. } = abandoned;
-        let is_ordered = self.desert(abandoned, returns, effects);
+        let is_ordered = self.desert(abandoned, returns);
         if !returns {
             return;
         }
@@ -413,37 +366,21 @@ impl Node {
             Answer::Queued { ticket, position }
         });
         let slot = self.machine.applied();
-        self.say((slot, zone), tag, (Client::None, WAITED), answer, out);
+        self.say((slot, zone), tag, (Client::None, WAITED), answer);
     }
 
     /// No caller of this server waits for a ticket any more. The log decides what happens to it,
     /// unless this server is sure already. The ticket of a session stays.
-    fn desert(
-        &mut self,
-        abandoned: AbandonedTicket,
-        returns: bool,
-        effects: &mut Vec<Effect>,
-    ) -> bool {
-        let AbandonedTicket {
-            zone,
-            ticket,
-            last,
-            client,
-        } = abandoned;
+    fn desert(&mut self, abandoned: AbandonedTicket, returns: bool) -> bool {
+        let (zone, ticket, client) = (abandoned.zone, abandoned.ticket, abandoned.client);
         let is_of_session = client.session().is_some();
         if is_of_session && !self.machine.knows_callers(zone, ticket) {
             return false;
         }
         if self.machine.level() >= Level::IN_TIME {
-            let returns = comes_back(client, returns);
-            let left = Operation::CallerLeft {
-                ticket,
-                last,
-                returns,
-            };
-            self.order(zone, left, effects);
+            self.leave((zone, ticket), abandoned.last, comes_back(client, returns));
         } else if client == Client::None {
-            self.order(zone, Operation::Cancel { ticket }, effects);
+            self.order(zone, Operation::Cancel { ticket });
         } else {
             return false;
         }

@@ -5,7 +5,6 @@ use super::input::Ask;
 use crate::ids::{SessionId, Tag, ZoneId};
 use crate::machine::answer::{Answer, Refusal};
 use crate::machine::command::Operation;
-use crate::replica::Effect;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
@@ -49,10 +48,6 @@ impl Attached {
     #[cfg(test)]
     pub(super) fn is_empty(&self) -> bool {
         self.sessions.is_empty() && self.conns.is_empty()
-    }
-
-    fn has(&self, whose: &Whose) -> bool {
-        self.sessions.contains_key(whose)
     }
 
     /// Removes the sessions of a connection that have ended. A connection that carries the
@@ -122,44 +117,39 @@ impl Node {
 
     /// Whether a session has a connection to this server.
     pub(super) fn is_attached(&self, zone: ZoneId, session: SessionId) -> bool {
-        self.attached.has(&(zone, session))
+        self.attached.sessions.contains_key(&(zone, session))
     }
 
     /// A connection closed. Sessions that have no other connection to this server now last only for
     /// their grace period.
-    pub(super) fn closed(&mut self, conn: u64, effects: &mut Vec<Effect>) {
+    pub(super) fn closed(&mut self, conn: u64) {
         for (zone, session) in self.attached.closed(conn) {
-            self.detach(zone, session, effects);
+            self.detach(zone, session);
         }
     }
 
     /// A leader is known again, and gets the list of connections that were lost meanwhile.
-    pub(super) fn detach_unsaid(&mut self, effects: &mut Vec<Effect>) {
-        for whose in core::mem::take(&mut self.attached.unsaid) {
-            if !self.attached.has(&whose) {
-                self.detach(whose.0, whose.1, effects);
+    pub(super) fn detach_unsaid(&mut self) {
+        for (zone, session) in core::mem::take(&mut self.attached.unsaid) {
+            if !self.is_attached(zone, session) {
+                self.detach(zone, session);
             }
         }
     }
 
     /// Reports a session whose connection closed before its keep-alive was applied.
-    pub(super) fn detach_if_gone(
-        &mut self,
-        zone: ZoneId,
-        answer: &Answer,
-        effects: &mut Vec<Effect>,
-    ) {
+    pub(super) fn detach_if_gone(&mut self, zone: ZoneId, answer: &Answer) {
         if let Some(session) = kept_alive(answer)
-            && !self.attached.has(&(zone, session))
+            && !self.is_attached(zone, session)
         {
-            self.detach(zone, session, effects);
+            self.detach(zone, session);
         }
     }
 
-    fn detach(&mut self, zone: ZoneId, session: SessionId, effects: &mut Vec<Effect>) {
+    fn detach(&mut self, zone: ZoneId, session: SessionId) {
         if self.machine.lives_connected(zone, session) {
             if self.replica.leader().is_some() {
-                self.order(zone, Operation::Detach { session }, effects);
+                self.order(zone, Operation::Detach { session });
             } else {
                 self.attached.unsaid.insert((zone, session));
             }

@@ -6,14 +6,13 @@
 //! answer first depends on it.
 
 use super::Node;
-use super::output::{Halt, Output};
+use super::output::Halt;
 use crate::ids::{Boot, NodeId, Slot};
 use crate::limits::{CHECK_QUORUM, ELECTION_TIMEOUT, WINDOW_SLOTS_MAX};
 use crate::machine::Form;
 use crate::replica::message::Digest;
 use crate::time::HostTime;
 use alloc::collections::{BTreeMap, VecDeque};
-use alloc::vec::Vec;
 
 /// What a peer reported about its state.
 #[derive(Clone, Copy, Debug, Default)]
@@ -167,14 +166,14 @@ impl Node {
     }
 
     /// Stops this server if it has been alone with its state for the whole timeout.
-    pub(super) fn tick_digests(&mut self, out: &mut Vec<Output>) {
+    pub(super) fn tick_digests(&mut self) {
         if self.digests.wake_at().is_none_or(|at| self.now < at) {
             return;
         }
         self.digests.alone = None;
         if self.digests.is_alone(self.now) {
             let slot = self.machine.applied();
-            self.halt(Halt::StateDiverged { slot }, out);
+            self.halt(Halt::StateDiverged { slot });
         }
     }
 }

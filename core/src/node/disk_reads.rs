@@ -8,7 +8,6 @@ use super::output::{Halt, Output};
 use crate::entry::Entry;
 use crate::ids::{NodeId, RecordNo, Slot, SnapshotId};
 use crate::limits::{CATCHUP_BYTES_MAX, CATCHUP_BYTES_PER_SECOND, SNAPSHOT_WINDOW};
-use crate::replica::Effect;
 use crate::time::HostTime;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -194,67 +193,56 @@ impl Node {
     }
 
     /// Starts the reads that may start now.
-    pub(super) fn start_disk_reads(&mut self, effects: &mut Vec<Effect>, out: &mut Vec<Output>) {
+    pub(super) fn start_disk_reads(&mut self) {
         let (decided, records) = (self.replica.decided(), self.replica.records());
         self.disk_reads.settled.advance(decided, records);
         let settled = self.disk_reads.settled.upto;
         if self.disk_reads.reading.is_none()
             && let Some(from) = self.disk_reads.own.take_if(|from| *from <= settled)
         {
-            self.read_log(Reader::Own, from, out);
+            self.read_log(Reader::Own, from);
         }
         while !self.disk_reads.wishes.is_empty()
             && self.disk_reads.may_give(self.now)
             && let Some((peer, wish)) = self.disk_reads.next_wish()
         {
             match wish {
-                PeerRequest::Entries(from) => self.give_entries(peer, from, effects, out),
+                PeerRequest::Entries(from) => self.give_entries(peer, from),
                 PeerRequest::Chunk(id, index) => {
                     self.disk_reads.chunk = Some((peer, id, index));
-                    out.push(Output::LoadChunk { id, index });
+                    self.out.push(Output::LoadChunk { id, index });
                 }
             }
         }
     }
 
-    fn read_log(&mut self, reader: Reader, from: Slot, out: &mut Vec<Output>) {
+    fn read_log(&mut self, reader: Reader, from: Slot) {
         self.disk_reads.reading = Some((reader, from));
         let upto = self.disk_reads.settled.upto;
-        out.push(Output::Load { from, upto });
+        self.out.push(Output::Load { from, upto });
     }
 
     /// Sends decided entries to a peer from memory, or reads them from the log, or offers a
     /// snapshot instead.
-    fn give_entries(
-        &mut self,
-        peer: NodeId,
-        from: Slot,
-        effects: &mut Vec<Effect>,
-        out: &mut Vec<Output>,
-    ) {
+    fn give_entries(&mut self, peer: NodeId, from: Slot) {
         let entries = self.replica.decided_from(from);
         if !entries.is_empty() {
-            self.give(peer, from, entries, effects);
+            self.give(peer, from, entries);
         } else if from <= self.snapshots.floor() {
-            self.replica.offer_snapshot(peer, from, effects);
+            self.replica.offer_snapshot(peer, from, &mut self.effects);
         } else if from <= self.disk_reads.settled.upto {
-            self.read_log(Reader::Peer(peer), from, out);
+            self.read_log(Reader::Peer(peer), from);
         }
     }
 
-    fn give(&mut self, peer: NodeId, first: Slot, entries: Vec<Entry>, effects: &mut Vec<Effect>) {
+    fn give(&mut self, peer: NodeId, first: Slot, entries: Vec<Entry>) {
         let bytes = entries.iter().map(|entry| entry.bytes().len()).sum();
         self.disk_reads.spend(bytes);
-        self.replica.give_decided(peer, first, entries, effects);
+        self.replica
+            .give_decided(peer, first, entries, &mut self.effects);
     }
 
-    pub(super) fn loaded(
-        &mut self,
-        first: Slot,
-        entries: Vec<Entry>,
-        effects: &mut Vec<Effect>,
-        out: &mut Vec<Output>,
-    ) {
+    pub(super) fn loaded(&mut self, first: Slot, entries: Vec<Entry>) {
         let Some((reader, from)) = self.disk_reads.reading.take() else {
             return;
         };
@@ -264,46 +252,34 @@ impl Node {
                 // A snapshot may have been installed meanwhile. The log below it is not reliable
                 // any more.
                 if entries.is_empty() || first <= self.snapshots.floor() {
-                    self.replica.offer_snapshot(peer, first, effects);
+                    self.replica.offer_snapshot(peer, first, &mut self.effects);
                 } else {
-                    self.give(peer, first, entries, effects);
+                    self.give(peer, first, entries);
                 }
             }
-            Reader::Own => self.apply_loaded(first, entries, effects, out),
+            Reader::Own => self.apply_loaded(first, entries),
         }
     }
 
-    fn apply_loaded(
-        &mut self,
-        first: Slot,
-        entries: Vec<Entry>,
-        effects: &mut Vec<Effect>,
-        out: &mut Vec<Output>,
-    ) {
+    fn apply_loaded(&mut self, first: Slot, entries: Vec<Entry>) {
         if first <= self.machine.applied() {
             return; // a snapshot was installed meanwhile
         }
         if entries.is_empty() {
-            return self.halt(Halt::Unreadable { slot: first }, out);
+            return self.halt(Halt::Unreadable { slot: first });
         }
         let before = self.machine.applied();
         let mut slot = first;
         for entry in entries {
             if slot == self.machine.applied().next() && slot <= self.replica.decided() {
-                self.apply(slot, &entry, effects, out);
+                self.apply(slot, &entry);
             }
             slot = slot.next();
         }
-        self.tell_applied(before, out);
+        self.tell_applied(before);
     }
 
-    pub(super) fn chunk_loaded(
-        &mut self,
-        id: SnapshotId,
-        index: u32,
-        bytes: Option<Bytes>,
-        effects: &mut Vec<Effect>,
-    ) {
+    pub(super) fn chunk_loaded(&mut self, id: SnapshotId, index: u32, bytes: Option<Bytes>) {
         let Some((peer, asked, number)) = self.disk_reads.chunk.take() else {
             return;
         };
@@ -315,6 +291,7 @@ impl Node {
         if bytes.is_none() {
             self.snapshot_lost(id);
         }
-        self.replica.give_chunk(peer, (id, index), bytes, effects);
+        self.replica
+            .give_chunk(peer, (id, index), bytes, &mut self.effects);
     }
 }

@@ -6,7 +6,6 @@ use crate::ids::{Boot, TicketId, ZoneId};
 use crate::machine::Form;
 use crate::machine::command::{CommandId, Operation};
 use crate::machine::level::Level;
-use crate::replica::Effect;
 use alloc::vec::Vec;
 
 /// Commands of this server that may be on their way to the log before it gives up more queue
@@ -28,7 +27,7 @@ pub(super) enum Earlier {
 
 impl Node {
     /// Sends the first command of this start, once there is a leader.
-    fn greet(&mut self, effects: &mut Vec<Effect>) {
+    fn greet(&mut self) {
         if self.boot <= Boot::FIRST {
             return; // there was no earlier start
         }
@@ -38,7 +37,7 @@ impl Node {
             has_locks && self.replica.leader().is_some() && self.machine.level() >= Level::IN_TIME;
         if can && matches!(self.earlier, Earlier::New) {
             self.earlier = Earlier::Greeted;
-            self.leave((ZoneId::default(), TicketId::default()), 0, effects);
+            self.leave((ZoneId::default(), TicketId::default()), 0, false);
         }
     }
 
@@ -54,32 +53,33 @@ impl Node {
     }
 
     /// Gives up queue entries of an earlier start's callers, a few at a time.
-    pub(super) fn leave_earlier(&mut self, effects: &mut Vec<Effect>) {
-        self.greet(effects);
+    pub(super) fn leave_earlier(&mut self) {
+        self.greet();
         while self.pending.commands() < OPEN_MAX
             && let Earlier::Known(places) = &mut self.earlier
             && let Some((zone, ticket)) = places.pop()
         {
-            self.leave((zone, ticket), 0, effects);
+            self.leave((zone, ticket), 0, false);
         }
     }
 
     /// Gives up claims that have no caller, after a snapshot replaced entries that this server
     /// never read. Their callers disconnected, or were told that the outcome is unknown.
-    pub(super) fn leave_skipped(&mut self, effects: &mut Vec<Effect>) {
+    pub(super) fn leave_skipped(&mut self) {
         for (zone, ticket, command_id) in self.machine.callers_at(self.config.me()) {
             if command_id.boot == self.boot && self.pending.zone_of_waiter(ticket).is_none() {
-                self.leave((zone, ticket), command_id.seq, effects);
+                self.leave((zone, ticket), command_id.seq, false);
             }
         }
     }
 
-    fn leave(&mut self, (zone, ticket): (ZoneId, TicketId), last: u64, effects: &mut Vec<Effect>) {
+    /// Tells the log that the callers of a ticket have left this server, up to the request `last`.
+    pub(super) fn leave(&mut self, (zone, ticket): (ZoneId, TicketId), last: u64, returns: bool) {
         let left = Operation::CallerLeft {
             ticket,
             last,
-            returns: false,
+            returns,
         };
-        self.order(zone, left, effects);
+        self.order(zone, left);
     }
 }

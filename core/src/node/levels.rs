@@ -4,10 +4,8 @@ use super::Node;
 use crate::ids::{Slot, TraceId};
 use crate::machine::codec;
 use crate::machine::level::{Level, Notice};
-use crate::replica::Effect;
 use crate::replica::message::Proposal;
 use crate::time::HostTime;
-use alloc::vec::Vec;
 use core::time::Duration;
 
 /// How long this server waits for its notice to appear in the log before it repeats it.
@@ -34,7 +32,7 @@ impl Node {
         self.replica.leads().then_some(Notice::Rise { level })
     }
 
-    pub(super) fn tick_levels(&mut self, effects: &mut Vec<Effect>) {
+    pub(super) fn tick_levels(&mut self) {
         if self.now < self.notice_at {
             return;
         }
@@ -46,7 +44,8 @@ impl Node {
                 command: codec::encode_notice(notice),
                 trace: TraceId::default(),
             };
-            self.replica.propose(alloc::vec![proposal], effects);
+            self.replica
+                .propose(alloc::vec![proposal], &mut self.effects);
         }
     }
 

@@ -130,14 +130,6 @@ pub enum Output {
     },
 }
 
-impl Output {
-    /// Answers a request that got no answer from the log.
-    pub(super) const fn failed(tag: Tag, failure: Failure) -> Self {
-        let reply = Reply::Failed(failure);
-        Self::Reply { tag, reply }
-    }
-}
-
 /// How to restore a peer's snapshot while it is written: with a [`Restore`], which gets each chunk.
 /// A million locks take a second of processor time, so this must not block the node.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

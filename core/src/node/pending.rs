@@ -1,13 +1,12 @@
 //! Requests of this server's own callers: commands that wait for the log, and tickets for which
 //! callers wait.
 
-use super::output::{Failure, Output};
+use super::output::Failure;
 use super::{Node, Queues};
 use crate::ids::{Boot, NodeId, Tag, TicketId, ZoneId};
 use crate::limits::{COMMAND_ID_WINDOW, FORWARD_RETRY, REQUEST_PATIENCE};
 use crate::machine::codec;
-use crate::machine::command::{Client, CommandId, Operation};
-use crate::replica::Effect;
+use crate::machine::command::{Client, Command, CommandId, Operation};
 use crate::replica::message::{Proposal, Refused};
 use crate::time::{ClusterTime, HostTime};
 use alloc::collections::BTreeMap;
@@ -114,28 +113,30 @@ impl Pending {
         }
     }
 
+    /// Adds a command whose request arrived at `born`, and returns its first proposal.
     pub(super) fn add(
         &mut self,
-        command_id: CommandId,
+        command: &Command,
         caller: ReplyTo,
-        (command, until): (Bytes, ClusterTime),
-        (born, now): (HostTime, HostTime),
+        born: HostTime,
+        now: HostTime,
     ) -> Proposal {
+        let number = command.command_id.seq;
         if let Some(tag) = caller.tag {
-            self.by_tag.insert(tag, command_id.seq);
+            self.by_tag.insert(tag, number);
         }
         let waiting = Waiting {
             caller,
-            command,
-            until,
+            command: codec::encode(command),
+            until: command.validity.until,
             born,
             sent_at: now,
             sends: 1,
             refused: None,
         };
         self.check_at = Some(self.check_at.unwrap_or(waiting.retry_at(self.answered)));
-        let proposal = waiting.proposal(command_id.seq);
-        self.commands.insert(command_id.seq, waiting);
+        let proposal = waiting.proposal(number);
+        self.commands.insert(number, waiting);
         proposal
     }
 
@@ -437,18 +438,18 @@ impl Pending {
 }
 
 impl Node {
-    pub(super) fn refused(&mut self, numbers: &[u64], reason: Refused, out: &mut Vec<Output>) {
+    pub(super) fn refused(&mut self, numbers: &[u64], reason: Refused) {
         for (tag, failure) in self.pending.refuse(numbers, reason, self.now) {
-            out.push(Output::failed(tag, failure));
+            self.fail(tag, failure);
         }
     }
 
     /// Proposes again what an earlier leader may have lost. The machine recognizes a command by its
     /// `command_id`, and does it only once.
-    pub(super) fn new_leader(&mut self, effects: &mut Vec<Effect>) {
+    pub(super) fn new_leader(&mut self) {
         let again = self.pending.again(self.now, Retry::All);
-        self.propose_again(again, effects);
-        self.detach_unsaid(effects);
+        self.propose_again(again);
+        self.detach_unsaid();
         self.reads.restart();
     }
 
@@ -456,8 +457,8 @@ impl Node {
     /// It tells the callers that the outcome is unknown, and they ask again under the same key. The
     /// state cannot tell the outcome: a grant in it may be a later one of the same caller. Callers
     /// without a key or session have lost their grant, as after a restart.
-    pub(super) fn settle_skipped(&mut self, effects: &mut Vec<Effect>, out: &mut Vec<Output>) {
-        let mut unknown = self.settle_done(effects);
+    pub(super) fn settle_skipped(&mut self) {
+        let mut unknown = self.settle_done();
         let machine = &self.machine;
         let is_alive = |zone, ticket| machine.ticket(zone, ticket).is_some();
         self.pending.forget_abandoned(is_alive);
@@ -466,20 +467,20 @@ impl Node {
                 None => unknown.extend(self.pending.ended(ticket).tags.into_keys()),
                 // The entry that required a confirm was among the skipped ones.
                 Some(waiting) if waiting.offered || waiting.passed_over => {
-                    self.order(zone, Operation::Confirm { ticket }, effects);
+                    self.order(zone, Operation::Confirm { ticket });
                 }
                 Some(_) => {}
             }
         }
-        self.leave_skipped(effects);
-        say_unknown(unknown, out);
-        self.judge_waiting(effects, out);
+        self.leave_skipped();
+        self.say_unknown(unknown);
+        self.judge_waiting();
     }
 
     /// Removes commands that the log treats as done, though no answer came or will come. Returns
     /// their callers. This server's own commands are proposed again, since repeating them changes
     /// nothing.
-    fn settle_done(&mut self, effects: &mut Vec<Effect>) -> Vec<Tag> {
+    fn settle_done(&mut self) -> Vec<Tag> {
         let machine = &self.machine;
         let (unknown, orders) = self
             .pending
@@ -488,24 +489,25 @@ impl Node {
             // A session that has connected again since must not be detached.
             let is_back = matches!(command.operation, Operation::Detach { session } if self.is_attached(command.zone, session));
             if !is_back {
-                self.order(command.zone, command.operation, effects);
+                self.order(command.zone, command.operation);
             }
         }
         unknown
     }
 
-    pub(super) fn tick_pending(&mut self, effects: &mut Vec<Effect>, out: &mut Vec<Output>) {
+    pub(super) fn tick_pending(&mut self) {
         if self.pending.check_at.is_none_or(|at| self.now < at) {
             return;
         }
         for (tag, failure) in self.pending.expired(self.now, self.lacks_leader()) {
-            out.push(Output::failed(tag, failure));
+            self.fail(tag, failure);
         }
         self.pending.forget_outdated(self.machine.stamp());
         if self.pending.may_be_forgotten() {
             // These commands were lost on their way for so long that the log treats their numbers
             // as old.
-            say_unknown(self.settle_done(effects), out);
+            let unknown = self.settle_done();
+            self.say_unknown(unknown);
         }
         // A leader already has its own proposals in its queue or in its log. The exceptions are
         // those for which its queue had no room, and those that came while it heard no majority.
@@ -515,19 +517,20 @@ impl Node {
             Retry::Due
         };
         let again = self.pending.again(self.now, which);
-        self.propose_again(again, effects);
+        self.propose_again(again);
     }
 
-    fn propose_again(&mut self, mut again: Vec<Proposal>, effects: &mut Vec<Effect>) {
-        self.admit(self.config.me(), &mut again, effects);
-        if !again.is_empty() {
-            self.replica.propose(again, effects);
+    /// Tells these callers that the outcome of their requests is unknown.
+    pub(super) fn say_unknown(&mut self, tags: impl IntoIterator<Item = Tag>) {
+        for tag in tags {
+            self.fail(tag, Failure::Unknown);
         }
     }
-}
 
-/// Tells these callers that the outcome of their requests is unknown.
-pub(super) fn say_unknown(tags: impl IntoIterator<Item = Tag>, out: &mut Vec<Output>) {
-    let tags = tags.into_iter();
-    out.extend(tags.map(|tag| Output::failed(tag, Failure::Unknown)));
+    fn propose_again(&mut self, mut again: Vec<Proposal>) {
+        self.admit(self.config.me(), &mut again);
+        if !again.is_empty() {
+            self.replica.propose(again, &mut self.effects);
+        }
+    }
 }

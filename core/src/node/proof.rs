@@ -185,12 +185,7 @@ impl Proofs {
 }
 
 fn keyed_by(token_key: [u8; 32]) -> Hmac<Sha256> {
-    // RFC 2104, §2: a key shorter than the block of the hash is padded with zeros.
-    let mut block = [0; 64];
-    for (to, from) in block.iter_mut().zip(token_key) {
-        *to = from;
-    }
-    <Hmac<Sha256> as Mac>::new(&block.into())
+    Hmac::new_from_slice(&token_key).expect("HMAC takes a key of any length")
 }
 
 fn grant_mac(keyed: &Hmac<Sha256>, zone: ZoneId, proof: &Proof) -> Hmac<Sha256> {

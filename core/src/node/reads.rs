@@ -3,14 +3,13 @@
 
 use super::Node;
 use super::input::Query;
-use super::output::{Failure, Guessed, Output, Reply};
+use super::output::{Failure, Guessed, Reply};
 use super::rights::{leave_out, leave_out_others};
 use crate::config::{Identity, Reach};
 use crate::ids::{Boot, Slot, Tag, ZoneId};
 use crate::limits::{FORWARD_RETRY, REQUEST_PATIENCE};
 use crate::machine::command::Command;
 use crate::query::{self, DryRun};
-use crate::replica::Effect;
 use crate::time::{ClusterTime, HostTime};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -134,7 +133,7 @@ impl Reads {
 }
 
 impl Node {
-    pub(super) fn flush_reads(&mut self, effects: &mut Vec<Effect>) {
+    pub(super) fn flush_reads(&mut self) {
         // Without a leader the queries wait, and go to the next leader at once.
         if self.reads.fresh.is_empty() || self.replica.leader().is_none() {
             return;
@@ -147,10 +146,10 @@ impl Node {
             at: None,
         };
         self.reads.batches.insert(self.reads.nonce, batch);
-        self.replica.read(self.reads.nonce, effects);
+        self.replica.read(self.reads.nonce, &mut self.effects);
     }
 
-    pub(super) fn answer_reads(&mut self, out: &mut Vec<Output>) {
+    pub(super) fn answer_reads(&mut self) {
         let applied = self.machine.applied();
         let is_ready = |batch: &Batch| batch.at.is_some_and(|(slot, _)| slot <= applied);
         let ready = self
@@ -162,7 +161,7 @@ impl Node {
             let stamp = stamp.max(self.machine.stamp());
             for Asked { tag, by, query, .. } in batch.asked {
                 self.reads.count -= 1;
-                self.reply_to(tag, (&by.0, by.1), &query, stamp, out);
+                self.reply_to(tag, (&by.0, by.1), &query, stamp);
             }
         }
     }
@@ -174,14 +173,13 @@ impl Node {
         by: (&Identity, ZoneId),
         query: &Query,
         stamp: ClusterTime,
-        out: &mut Vec<Output>,
     ) {
         let reply = self.look(by, query, stamp);
         if let (Query::Verify(verify), Reply::Failed(Failure::BadProof)) = (query, &reply) {
             let (key, fence) = (verify.key.clone(), verify.fence);
-            self.note_wrong(by.1, Guessed::Grant { key, fence }, out);
+            self.note_wrong(by.1, Guessed::Grant { key, fence });
         }
-        out.push(Output::Reply { tag, reply });
+        self.reply(tag, reply);
     }
 
     fn look(&self, by: (&Identity, ZoneId), query: &Query, stamp: ClusterTime) -> Reply {
@@ -264,7 +262,7 @@ impl Node {
         forecast
     }
 
-    pub(super) fn tick_reads(&mut self, effects: &mut Vec<Effect>, out: &mut Vec<Output>) {
+    pub(super) fn tick_reads(&mut self) {
         let now = self.now;
         if self.reads.wake_at().is_none_or(|at| now < at) {
             return;
@@ -275,10 +273,10 @@ impl Node {
             REQUEST_PATIENCE
         };
         for tag in self.reads.expired(now, patience) {
-            out.push(Output::failed(tag, Failure::NoQuorum));
+            self.fail(tag, Failure::NoQuorum);
         }
         self.reads.take_overdue(now);
-        self.flush_reads(effects);
+        self.flush_reads();
         self.reads.check_at = (self.reads.count > 0).then(|| now.plus(FORWARD_RETRY));
     }
 }

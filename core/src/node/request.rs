@@ -3,7 +3,7 @@
 
 use super::Node;
 use super::input::{Admin, Ask, Convert, Proof, Query, Request, Watch, said};
-use super::output::{Failure, Guessed, OperatorEvent, Output, Reply};
+use super::output::{Failure, Guessed, OperatorEvent, Reply};
 use super::pending::{ReplyTo, Waiting};
 use super::rights::Rate;
 use crate::config::{Identity, Principal};
@@ -13,8 +13,7 @@ use crate::machine::codec;
 use crate::machine::command::{self, Client, Command, Operation, Validity};
 use crate::machine::level::Level;
 use crate::machine::schema::schema;
-use crate::replica::Effect;
-use crate::time::{ClusterTime, HostTime};
+use crate::time::HostTime;
 use crate::token::Act;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -25,51 +24,39 @@ const TOO_OLD: &str = "some servers run a version without this feature: upgrade 
 const NOT_EXPLAINED: &str = "only a request that changes something can be explained";
 
 impl Node {
-    pub(super) fn request(
-        &mut self,
-        tag: Tag,
-        request: Request,
-        effects: &mut Vec<Effect>,
-        out: &mut Vec<Output>,
-    ) {
+    pub(super) fn request(&mut self, tag: Tag, request: Request) {
         let zone = request.zone;
-        let result = self.authorize(&request, out).and_then(|user| {
+        let result = self.authorize(&request).and_then(|user| {
             if let Ask::Explain { ask, is_stale } = request.ask {
                 let ask = *ask;
-                self.explain(tag, (Request { ask, ..request }, user), is_stale, out)
+                self.explain(tag, (Request { ask, ..request }, user), is_stale)
             } else {
-                self.serve(tag, (request, user), effects, out)
+                self.serve(tag, (request, user))
             }
         });
         if let Err(stop) = result {
-            self.stop(tag, zone, stop, out);
+            self.stop(tag, zone, stop);
         }
     }
 
     /// Answers a request that is not proposed.
-    fn stop(&mut self, tag: Tag, zone: ZoneId, stop: Stop, out: &mut Vec<Output>) {
+    fn stop(&mut self, tag: Tag, zone: ZoneId, stop: Stop) {
         let reply = match stop {
             Stop::Failed(failure) => Reply::Failed(failure),
             Stop::Said(reply) => *reply,
             Stop::Wrong(of) => {
-                self.note_wrong(zone, of, out);
+                self.note_wrong(zone, of);
                 Reply::Failed(Failure::BadProof)
             }
         };
-        out.push(Output::Reply { tag, reply });
+        self.reply(tag, reply);
     }
 
-    fn serve(
-        &mut self,
-        tag: Tag,
-        (request, user): (Request, Bytes),
-        effects: &mut Vec<Effect>,
-        out: &mut Vec<Output>,
-    ) -> Result<(), Stop> {
+    fn serve(&mut self, tag: Tag, (request, user): (Request, Bytes)) -> Result<(), Stop> {
         let Request { zone, ask, .. } = &request;
         let zone = *zone;
         if let Ask::Admin(Admin::HandOver { to }) = ask {
-            self.replica.on_hand_over(self.now, *to, effects);
+            self.replica.on_hand_over(self.now, *to, &mut self.effects);
         }
         let rates = self.rates_for(&user, (zone, client_of(&user, request.client)), ask);
         self.attach_early(zone, tag, ask);
@@ -91,12 +78,12 @@ impl Node {
                     returns: false,
                     trace: request.trace,
                 };
-                self.propose(caller, user, (operation, rates), effects)?;
+                self.propose(caller, user, (operation, rates))?;
             }
             Plan::Read(query) => self.read(tag, by, query)?,
-            Plan::Look(query) => self.reply_to(tag, by, &query, self.machine.stamp(), out),
-            Plan::Watch(watch) => self.watch(tag, by, watch, out)?,
-            Plan::Say(reply) => out.push(Output::Reply { tag, reply }),
+            Plan::Look(query) => self.reply_to(tag, by, &query, self.machine.stamp()),
+            Plan::Watch(watch) => self.watch(tag, by, watch)?,
+            Plan::Say(reply) => self.reply(tag, reply),
         }
         Ok(())
     }
@@ -107,7 +94,6 @@ impl Node {
         tag: Tag,
         (request, user): (Request, Bytes),
         is_stale: bool,
-        out: &mut Vec<Output>,
     ) -> Result<(), Stop> {
         let zone = request.zone;
         let who = request.identity();
@@ -119,7 +105,7 @@ impl Node {
         let command = self.command(zone, (user, client), operation)?;
         let query = Query::Explain(Box::new(command));
         if is_stale {
-            self.reply_to(tag, by, &query, self.machine.stamp(), out);
+            self.reply_to(tag, by, &query, self.machine.stamp());
         } else {
             self.read(tag, by, query)?;
         }
@@ -129,7 +115,7 @@ impl Node {
     /// The command for a caller's request, as the log would have it. Before it is proposed, it gets
     /// its own `command_id`.
     fn command(
-        &mut self,
+        &self,
         zone: ZoneId,
         (principal, client): (Bytes, Client),
         operation: Operation,
@@ -240,9 +226,9 @@ impl Node {
     }
 
     /// Reports a wrong proof to the operator. Further ones are reported at most once per second.
-    pub(super) fn note_wrong(&mut self, zone: ZoneId, of: Guessed, out: &mut Vec<Output>) {
+    pub(super) fn note_wrong(&mut self, zone: ZoneId, of: Guessed) {
         if let Some(times) = self.wrong_proofs.raise(zone, self.now) {
-            out.push(Output::Event(OperatorEvent::WrongProof { of, times }));
+            self.report(OperatorEvent::WrongProof { of, times });
         }
     }
 
@@ -261,7 +247,6 @@ impl Node {
         caller: ReplyTo,
         user: Bytes,
         (operation, rates): (Operation, Vec<Rate>),
-        effects: &mut Vec<Effect>,
     ) -> Result<(), Failure> {
         self.check_leader()?;
         if self.pending.is_full(&self.limits.queues) {
@@ -270,27 +255,18 @@ impl Node {
         }
         let command = self.command(caller.zone, (user, caller.client), operation)?;
         self.count_request(caller.zone, rates)?;
-        self.propose_in_time(command, caller, self.now, effects);
+        self.propose_in_time(command, caller, self.now);
         Ok(())
     }
 
     /// Proposes a request that arrived at `born`. It takes effect before the caller gives up, or
     /// never.
-    fn propose_in_time(
-        &mut self,
-        mut command: Command,
-        caller: ReplyTo,
-        born: HostTime,
-        effects: &mut Vec<Effect>,
-    ) {
+    fn propose_in_time(&mut self, mut command: Command, caller: ReplyTo, born: HostTime) {
         command.command_id = self.pending.next_command_id();
         command.validity = self.validity(&command, &caller, born);
-        let (command_id, until) = (command.command_id, command.validity.until);
-        let encoded = (codec::encode(&command), until);
-        let proposal = self
-            .pending
-            .add(command_id, caller, encoded, (born, self.now));
-        self.replica.propose(alloc::vec![proposal], effects);
+        let proposal = self.pending.add(&command, caller, born, self.now);
+        self.replica
+            .propose(alloc::vec![proposal], &mut self.effects);
     }
 
     fn validity(&self, command: &Command, caller: &ReplyTo, born: HostTime) -> Validity {
@@ -318,31 +294,25 @@ impl Node {
 
     /// Handles a command that reached the log too late and changed nothing. Its caller is still
     /// connected, so it is proposed again if there is time, and if the caller still has the right.
-    pub(super) fn ask_again(
-        &mut self,
-        tag: Tag,
-        waiting: &Waiting,
-        effects: &mut Vec<Effect>,
-        out: &mut Vec<Output>,
-    ) {
+    pub(super) fn ask_again(&mut self, tag: Tag, waiting: &Waiting) {
         let (caller, born) = (&waiting.caller, waiting.born);
         let request = caller.to_check.as_ref();
-        let checked = request.map(|request| self.check_again(request, out));
+        let checked = request.map(|request| self.check_again(request));
         let is_in_time = self.now.since(born) < REQUEST_PATIENCE;
         match (checked, codec::decode(&waiting.command)) {
-            (Some(Err(stop)), _) => self.stop(tag, caller.zone, stop, out),
+            (Some(Err(stop)), _) => self.stop(tag, caller.zone, stop),
             (_, Ok(command)) if is_in_time => {
-                self.propose_in_time(command, caller.clone(), born, effects);
+                self.propose_in_time(command, caller.clone(), born);
             }
-            _ => self.stop(tag, caller.zone, Failure::NoQuorum.into(), out),
+            _ => self.stop(tag, caller.zone, Failure::NoQuorum.into()),
         }
     }
 
     /// Checks a request as if it were new, but writes only a refusal to the audit log.
-    fn check_again(&mut self, request: &Request, out: &mut Vec<Output>) -> Result<(), Stop> {
-        let mut audited = Vec::new();
-        let allowed = self.authorize(request, &mut audited);
-        allowed.inspect_err(|_| out.append(&mut audited))?;
+    fn check_again(&mut self, request: &Request) -> Result<(), Stop> {
+        let before = self.out.len();
+        self.authorize(request)?;
+        self.out.truncate(before);
         // `authorize` passes what `plan` refuses.
         let by = (&request.identity(), request.zone);
         self.plan(by, request.ask.clone()).map(drop)
@@ -350,7 +320,7 @@ impl Node {
 
     /// Proposes a command of this server's own, for example for a caller that disconnected. No
     /// caller waits for the answer, but the command is repeated until there is one.
-    pub(super) fn order(&mut self, zone: ZoneId, operation: Operation, effects: &mut Vec<Effect>) {
+    pub(super) fn order(&mut self, zone: ZoneId, operation: Operation) {
         let command_id = self.pending.next_command_id();
         let command = Command {
             zone,
@@ -374,10 +344,9 @@ impl Node {
             returns: false,
             trace: TraceId::default(),
         };
-        let encoded = (codec::encode(&command), ClusterTime::MAX);
-        let times = (self.now, self.now);
-        let proposal = self.pending.add(command_id, caller, encoded, times);
-        self.replica.propose(alloc::vec![proposal], effects);
+        let proposal = self.pending.add(&command, caller, self.now, self.now);
+        self.replica
+            .propose(alloc::vec![proposal], &mut self.effects);
     }
 
     fn read(

@@ -10,7 +10,7 @@
 
 use super::Node;
 use super::input::{Admin, Ask, Query, Request, Watched};
-use super::output::{Failure, Output, Reply};
+use super::output::{Failure, Reply};
 use super::request::Stop;
 use crate::config::{
     Change, Enforcement, Identity, Principal, Reach, Unauthenticated, User, Verb, service_of,
@@ -180,11 +180,7 @@ impl Request {
 
 impl Node {
     /// Returns the user's name for the log, or the answer that refuses the request.
-    pub(super) fn authorize(
-        &mut self,
-        request: &Request,
-        out: &mut Vec<Output>,
-    ) -> Result<Bytes, Stop> {
+    pub(super) fn authorize(&mut self, request: &Request) -> Result<Bytes, Stop> {
         let is_of_users = request.is_of_users();
         let may_be_outdated = is_of_users && !self.knows_users();
         let is_stale = matches!(request.ask, Ask::Stale(_));
@@ -198,13 +194,16 @@ impl Node {
         if may_be_outdated && matches!(user, Err(Unauthenticated::UnknownKey)) {
             return Err(Failure::NoQuorum.into());
         }
-        let user = user.map_err(|why| {
-            // A client that sent no proof is not worth a line in the audit log.
-            let is_told = why != Unauthenticated::Nothing;
-            let finding = is_told.then_some(Finding::Unknown(why));
-            out.extend(finding.map(|finding| audited::note(request, finding)));
-            Failure::Unauthenticated(why)
-        })?;
+        let user = match user {
+            Ok(user) => user,
+            Err(why) => {
+                // A client that sent no proof is not worth a line in the audit log.
+                if why != Unauthenticated::Nothing {
+                    self.report(audited::note(request, Finding::Unknown(why)));
+                }
+                return Err(Failure::Unauthenticated(why).into());
+            }
+        };
         let enforcement = rights.enforcement();
         // Rights that were given, or the cluster's secret, outlast a trial without enforcement, so
         // these are always enforced.
@@ -251,7 +250,9 @@ impl Node {
                 (Some(finding), Err(said))
             }
         };
-        out.extend(finding.map(|finding| audited::note(request, finding)));
+        if let Some(finding) = finding {
+            self.report(audited::note(request, finding));
+        }
         result
     }
 

@@ -6,24 +6,22 @@
 
 use super::Node;
 use super::input::{Ask, Space};
-use super::output::Output;
 use crate::ids::NodeId;
 use crate::machine::codec;
-use crate::replica::Effect;
 use crate::replica::message::{Proposal, Refused};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
 impl Node {
     /// The host reported the free space on its disk.
-    pub(super) fn space(&mut self, space: Space, out: &mut Vec<Output>) {
+    pub(super) fn space(&mut self, space: Space) {
         self.replica.on_space(space);
         match space {
             Space::Enough => {
                 self.snapshots.retry_now(self.now);
                 self.replica.retry_wish();
             }
-            Space::Low | Space::Full => self.truncate_to_newest(out),
+            Space::Low | Space::Full => self.truncate_to_newest(),
         }
     }
 
@@ -39,12 +37,7 @@ impl Node {
 
     /// A leader that is low on disk space refuses new work from any server, because it would be
     /// appended here first.
-    pub(super) fn admit(
-        &self,
-        from: NodeId,
-        proposals: &mut Vec<Proposal>,
-        effects: &mut Vec<Effect>,
-    ) {
+    pub(super) fn admit(&mut self, from: NodeId, proposals: &mut Vec<Proposal>) {
         if self.replica.space() == Space::Enough || !self.replica.leads() {
             return;
         }
@@ -52,7 +45,8 @@ impl Node {
         let numbers: Vec<u64> = refused.map(|proposal| proposal.number).collect();
         if !numbers.is_empty() {
             let reason = Refused::DiskFull;
-            self.replica.refuse(from, numbers, reason, effects);
+            self.replica
+                .refuse(from, numbers, reason, &mut self.effects);
         }
     }
 }

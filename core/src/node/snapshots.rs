@@ -22,7 +22,7 @@ use crate::ids::{NodeId, Slot, SnapshotId};
 use crate::limits::{SNAPSHOT_CHUNKS_OPEN, SNAPSHOT_SLICE_RECORDS};
 use crate::machine::snapshot::Slice;
 use crate::machine::{Form, Machine};
-use crate::replica::{Effect, FetchedChunk};
+use crate::replica::FetchedChunk;
 use crate::time::HostTime;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -146,6 +146,13 @@ impl Snapshots {
         self.missed.is_some_and(|missed| missed.again_at <= now)
     }
 
+    /// Asks the disk to make a complete snapshot durable, and to `keep` those that peers fetch.
+    fn store(&mut self, storing: Storing, keep: Vec<SnapshotId>, out: &mut Vec<Output>) {
+        let Storing { id, chunks, .. } = storing;
+        out.push(Output::SnapshotDone { id, chunks, keep });
+        self.making = Making::Storing(storing);
+    }
+
     const fn is_idle(&self) -> bool {
         matches!(self.making, Making::Nothing)
     }
@@ -183,7 +190,7 @@ impl Node {
     }
 
     /// Produces one slice of the sweep, if it is time.
-    pub(super) fn sweep(&mut self, out: &mut Vec<Output>) {
+    pub(super) fn sweep(&mut self) {
         if self.snapshots.is_idle() && self.snapshots.is_missed(self.now) {
             self.open_snapshot();
         }
@@ -199,45 +206,37 @@ impl Node {
             Some(Slice::Chunk { slot, index, bytes }) => {
                 assert!(slot == sweep.slot, "the snapshot that was opened is swept");
                 sweep.chunks = index.saturating_add(1);
-                out.push(Output::SnapshotChunk {
+                self.out.push(Output::SnapshotChunk {
                     slot,
                     index,
                     bytes,
                     received: None,
                 });
             }
-            Some(Slice::Done { id, chunks }) => self.store(id, chunks, None, out),
+            Some(Slice::Done { id, chunks }) => {
+                let (from, keep) = (None, self.replica.pin_snapshots());
+                self.snapshots
+                    .store(Storing { id, chunks, from }, keep, &mut self.out);
+            }
         }
     }
 
     /// The disk has stored a chunk, and has room for another one.
-    pub(super) fn chunk_stored(&mut self, slot: Slot, index: u32, effects: &mut Vec<Effect>) {
+    pub(super) fn chunk_stored(&mut self, slot: Slot, index: u32) {
         let stored = index.saturating_add(1);
         match &mut self.snapshots.making {
             Making::Own(sweep) if sweep.slot == slot => sweep.stored = sweep.stored.max(stored),
             Making::Received(id) if id.slot == slot => {
-                self.replica.on_chunk_stored(*id, stored, effects);
+                self.replica.on_chunk_stored(*id, stored, &mut self.effects);
             }
             Making::Own(_) | Making::Received(_) | Making::Nothing | Making::Storing(_) => {}
         }
     }
 
-    fn store(&mut self, id: SnapshotId, chunks: u32, from: Option<NodeId>, out: &mut Vec<Output>) {
-        let keep = self.replica.pin_snapshots();
-        out.push(Output::SnapshotDone { id, chunks, keep });
-        self.snapshots.making = Making::Storing(Storing { id, chunks, from });
-    }
-
     /// Takes the next chunk of a peer's snapshot.
-    pub(super) fn receive(&mut self, chunk: FetchedChunk, out: &mut Vec<Output>) {
-        let FetchedChunk {
-            from,
-            id,
-            index,
-            chunks,
-            bytes,
-        } = chunk;
-        if index == 0 && !self.begin_to_receive(id, from, out) {
+    pub(super) fn receive(&mut self, chunk: FetchedChunk) {
+        let (from, id, index, chunks) = (chunk.from, chunk.id, chunk.index, chunk.chunks);
+        if index == 0 && !self.begin_to_receive(id, from) {
             return;
         }
         if !matches!(self.snapshots.making, Making::Received(receiving) if receiving == id) {
@@ -249,50 +248,47 @@ impl Node {
             seed: self.seed,
             form: self.machine.form(),
         };
+        let out = &mut self.out;
         out.push(Output::SnapshotChunk {
             slot: id.slot,
             index,
-            bytes,
+            bytes: chunk.bytes,
             received: (index == 0).then_some(received),
         });
         if index + 1 == chunks {
-            self.store(id, chunks, Some(from), out);
+            let (from, keep) = (Some(from), self.replica.pin_snapshots());
+            self.snapshots
+                .store(Storing { id, chunks, from }, keep, out);
         }
     }
 
-    fn begin_to_receive(&mut self, id: SnapshotId, from: NodeId, out: &mut Vec<Output>) -> bool {
+    fn begin_to_receive(&mut self, id: SnapshotId, from: NodeId) -> bool {
         if matches!(self.snapshots.making, Making::Own(_) | Making::Storing(_)) {
             self.replica.postpone_snapshot(id); // one snapshot at a time
             return false;
         }
-        out.push(Output::Event(OperatorEvent::Fetching { id, from }));
+        self.report(OperatorEvent::Fetching { id, from });
         self.snapshots.making = Making::Received(id);
         true
     }
 
     /// A received snapshot does not match its ID. Nothing of it was installed.
-    pub(super) fn snapshot_bad(&mut self, id: SnapshotId, out: &mut Vec<Output>) {
+    pub(super) fn snapshot_bad(&mut self, id: SnapshotId) {
         if let Some(from) = self.stored(id).and_then(|storing| storing.from) {
             self.replica.reject_snapshot(id);
-            out.push(Output::Event(OperatorEvent::BadSnapshot { id, from }));
+            self.report(OperatorEvent::BadSnapshot { id, from });
         }
     }
 
     /// Abandons a peer's snapshot, because the log arrived first, or because no peer has the rest.
-    pub(super) fn abandon(&mut self, id: SnapshotId, out: &mut Vec<Output>) {
+    pub(super) fn abandon(&mut self, id: SnapshotId) {
         if matches!(self.snapshots.making, Making::Received(receiving) if receiving == id) {
             self.snapshots.making = Making::Nothing;
-            out.push(Output::SnapshotAbandoned);
+            self.out.push(Output::SnapshotAbandoned);
         }
     }
 
-    pub(super) fn snapshot_durable(
-        &mut self,
-        id: SnapshotId,
-        received: Option<Box<Machine>>,
-        effects: &mut Vec<Effect>,
-        out: &mut Vec<Output>,
-    ) {
+    pub(super) fn snapshot_durable(&mut self, id: SnapshotId, received: Option<Box<Machine>>) {
         let Some(storing) = self.stored(id) else {
             return;
         };
@@ -305,13 +301,13 @@ impl Node {
         self.snapshots.missed = None;
         if let Some(machine) = received {
             let membership = machine.shared().membership();
-            if self.replica.install(id, membership, effects) {
-                return self.install(id, *machine, effects, out);
+            if self.replica.install(id, membership, &mut self.effects) {
+                return self.install(id, *machine);
             }
-            out.push(Output::Retire(Retired::new(*machine)));
+            self.out.push(Output::Retire(Retired::new(*machine)));
         }
         if self.replica.space() != Space::Enough {
-            return self.truncate_to_newest(out);
+            return self.truncate_to_newest();
         }
         // Keeps between one and two snapshot intervals of log. Followers that lag a little read it,
         // and those that lag more need it after the snapshot that they fetch.
@@ -320,16 +316,16 @@ impl Node {
             let pinned = pinned.first().map_or(snapshot.slot, |oldest| oldest.slot);
             // A peer's snapshot may be of a slot that is decided here but not applied yet.
             let upto = snapshot.slot.min(pinned).min(self.machine.applied());
-            out.push(Output::Truncate { upto, snapshot });
+            self.out.push(Output::Truncate { upto, snapshot });
         }
     }
 
     /// Truncates the log up to the newest snapshot, because disk space is short. Followers that lag
     /// must fetch the snapshot.
-    pub(super) fn truncate_to_newest(&self, out: &mut Vec<Output>) {
+    pub(super) fn truncate_to_newest(&mut self) {
         if let Some(snapshot) = self.snapshots.newest {
             let upto = snapshot.slot.min(self.machine.applied());
-            out.push(Output::Truncate { upto, snapshot });
+            self.out.push(Output::Truncate { upto, snapshot });
         }
     }
 
@@ -350,13 +346,13 @@ impl Node {
     }
 
     /// The disk did not store a snapshot. The log was not truncated for it.
-    pub(super) fn snapshot_failed(&mut self, id: SnapshotId, out: &mut Vec<Output>) {
+    pub(super) fn snapshot_failed(&mut self, id: SnapshotId) {
         if let Some(storing) = self.stored(id) {
             if storing.from.is_none() {
                 self.snapshots.miss(self.now);
             }
             self.replica.reject_snapshot(id);
-            out.push(Output::Event(OperatorEvent::SnapshotFailed { id }));
+            self.report(OperatorEvent::SnapshotFailed { id });
         }
     }
 
@@ -370,13 +366,7 @@ impl Node {
     }
 
     /// Replaces the machine by the one of a snapshot. The log up to its slot no longer counts.
-    fn install(
-        &mut self,
-        id: SnapshotId,
-        machine: Machine,
-        effects: &mut Vec<Effect>,
-        out: &mut Vec<Output>,
-    ) {
+    fn install(&mut self, id: SnapshotId, machine: Machine) {
         assert!(
             machine.applied() == id.slot,
             "a snapshot holds what its id says"
@@ -384,13 +374,13 @@ impl Node {
         self.snapshots.floor = id.slot;
         let before = core::mem::replace(&mut self.machine, machine);
         self.begin_digests();
-        out.push(Output::Retire(Retired::new(before)));
+        self.out.push(Output::Retire(Retired::new(before)));
         self.hear_applied();
         let (upto, snapshot) = (id.slot, id);
-        out.push(Output::Truncate { upto, snapshot });
-        out.push(Output::Event(OperatorEvent::Installed { id }));
-        self.settle_skipped(effects, out);
-        self.answer_reads(out);
-        self.cut_watches(out);
+        self.out.push(Output::Truncate { upto, snapshot });
+        self.report(OperatorEvent::Installed { id });
+        self.settle_skipped();
+        self.answer_reads();
+        self.cut_watches();
     }
 }

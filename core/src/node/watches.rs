@@ -8,7 +8,7 @@
 
 use super::Node;
 use super::input::{Watch, Watched};
-use super::output::{Failure, Output, Reply};
+use super::output::{Failure, Reply};
 use crate::config::Identity;
 use crate::hash::hash64_after;
 use crate::ids::{Tag, TicketId, ZoneId};
@@ -18,6 +18,7 @@ use crate::query::{EventPage, EventQuery, Scope, event_page};
 use crate::time::HostTime;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
+use core::ops::ControlFlow::{self, Break, Continue};
 use core::time::Duration;
 
 #[derive(Debug)]
@@ -126,7 +127,6 @@ impl Node {
         tag: Tag,
         by: (&Identity, ZoneId),
         watch: Watch,
-        out: &mut Vec<Output>,
     ) -> Result<(), Failure> {
         let applied = EventId::end_of(self.machine.applied());
         let mut what = watch.what;
@@ -134,7 +134,8 @@ impl Node {
             // A client that watched at a server that is ahead misses nothing here.
             recall.after.get_or_insert(applied);
         }
-        if self.tell_watcher(tag, by, &what, out).is_none() {
+        if let Break(reply) = self.search(by, &what) {
+            self.reply(tag, reply);
             return Ok(());
         }
         if self.watches.len() >= self.limits.queues.watches {
@@ -153,14 +154,8 @@ impl Node {
         Ok(())
     }
 
-    /// Answers a watcher if something happened. Otherwise returns up to where nothing did.
-    fn tell_watcher(
-        &self,
-        tag: Tag,
-        by: (&Identity, ZoneId),
-        what: &Watched,
-        out: &mut Vec<Output>,
-    ) -> Option<EventId> {
+    /// The answer for a watcher if something happened. Otherwise up to where nothing did.
+    fn search(&self, by: (&Identity, ZoneId), what: &Watched) -> ControlFlow<Reply, EventId> {
         let zone = by.1;
         let asked = match what {
             Watched::Locks(recall) => recall,
@@ -170,32 +165,24 @@ impl Node {
                 // A ticket that this server does not know yet has no position yet.
                 let is_known = self.machine.is_past(*ticket);
                 if !is_known || stands == Some(*position) {
-                    return Some(EventId::end_of(self.machine.applied()));
+                    return Continue(EventId::end_of(self.machine.applied()));
                 }
-                self.say_place(tag, by, *ticket, out);
-                return None;
+                return Break(self.place_reply(by, *ticket));
             }
         };
         let sight = self.sight(by);
         let past = event_page(&self.machine, zone, asked, &sight);
         if past.transitions.is_empty() && !past.is_cut {
-            return Some(past.upto);
+            return Continue(past.upto);
         }
-        self.say_past(tag, past, out);
-        None
+        Break(self.events_reply(past))
     }
 
-    fn say_place(
-        &self,
-        tag: Tag,
-        by: (&Identity, ZoneId),
-        ticket: TicketId,
-        out: &mut Vec<Output>,
-    ) {
+    fn place_reply(&self, by: (&Identity, ZoneId), ticket: TicketId) -> Reply {
         let stamp = self.machine.stamp();
         let place = self.machine.place_moved(by.1, ticket, stamp);
         let place = place.filter(|_| !self.hides(by, ticket));
-        let reply = match self.machine.is_past(ticket) {
+        match self.machine.is_past(ticket) {
             true => Reply::Position {
                 place,
                 slot: self.machine.applied(),
@@ -203,21 +190,16 @@ impl Node {
             },
             // The ticket comes from another server, which is ahead.
             false => Reply::Failed(Failure::NoQuorum),
-        };
-        out.push(Output::Reply { tag, reply });
+        }
     }
 
-    fn say_past(&self, tag: Tag, past: EventPage, out: &mut Vec<Output>) {
-        let reply = Reply::Events {
-            past,
-            slot: self.machine.applied(),
-            stamp: self.machine.stamp(),
-        };
-        out.push(Output::Reply { tag, reply });
+    fn events_reply(&self, past: EventPage) -> Reply {
+        let (slot, stamp) = (self.machine.applied(), self.machine.stamp());
+        Reply::Events { past, slot, stamp }
     }
 
     /// After entries were applied, answers the watchers of single locks now, and the others soon.
-    pub(super) fn tell_watchers(&mut self, out: &mut Vec<Output>) {
+    pub(super) fn tell_watchers(&mut self) {
         if self.watches.len() == 0 {
             return;
         }
@@ -231,7 +213,7 @@ impl Node {
             if let Some(watching) = self.watches.all.get_mut(&tag) {
                 watching.go_on(after);
             }
-            self.look_for(tag, out);
+            self.look_for(tag);
         }
     }
 
@@ -260,13 +242,16 @@ impl Node {
     }
 
     /// Searches the events for one watcher. If there is none, the watcher continues from here.
-    fn look_for(&mut self, tag: Tag, out: &mut Vec<Output>) {
+    fn look_for(&mut self, tag: Tag) {
         let Some(watching) = self.watches.all.get(&tag) else {
             return;
         };
-        match self.tell_watcher(tag, watching.by(), &watching.what, out) {
-            None => self.watches.gone(tag),
-            Some(upto) => {
+        match self.search(watching.by(), &watching.what) {
+            Break(reply) => {
+                self.reply(tag, reply);
+                self.watches.gone(tag);
+            }
+            Continue(upto) => {
                 if let Some(watching) = self.watches.all.get_mut(&tag) {
                     watching.go_on(upto);
                 }
@@ -276,40 +261,37 @@ impl Node {
 
     /// This server continues from a snapshot and does not know what happened before. All watchers
     /// are told.
-    pub(super) fn cut_watches(&mut self, out: &mut Vec<Output>) {
+    pub(super) fn cut_watches(&mut self) {
         let tags: Vec<Tag> = self.watches.all.keys().copied().collect();
         for tag in tags {
-            self.look_for(tag, out);
+            self.look_for(tag);
         }
         self.watches.told = EventId::end_of(self.machine.applied());
     }
 
-    pub(super) fn tick_watches(&mut self, out: &mut Vec<Output>) {
+    pub(super) fn tick_watches(&mut self) {
         if self.watches.look_at.is_some_and(|at| at <= self.now) {
-            self.look_for_many(out);
+            self.look_for_many();
         }
         while let Some((end, tag)) = self.watches.ends.first().copied()
             && end <= self.now
         {
-            self.end_watch(tag, out);
+            if let Some(watching) = self.watches.all.get(&tag) {
+                self.reply(tag, self.timeout_reply(watching));
+            }
             self.watches.gone(tag);
         }
     }
 
-    /// Ends a watch without an event. Without a leader the answer is an error, because this server
-    /// may have missed events.
-    fn end_watch(&self, tag: Tag, out: &mut Vec<Output>) {
-        let Some(watching) = self.watches.all.get(&tag) else {
-            return;
-        };
+    /// The answer that ends a watch without an event. Without a leader it is an error, because this
+    /// server may have missed events.
+    fn timeout_reply(&self, watching: &Watching) -> Reply {
         if self.replica.leader().is_none() {
-            return out.push(Output::failed(tag, Failure::NoQuorum));
+            return Reply::Failed(Failure::NoQuorum);
         }
         let recall = match &watching.what {
             Watched::Locks(recall) => recall,
-            Watched::Position { ticket, .. } => {
-                return self.say_place(tag, watching.by(), *ticket, out);
-            }
+            Watched::Position { ticket, .. } => return self.place_reply(watching.by(), *ticket),
         };
         let upto = EventId::end_of(self.machine.applied());
         let after = recall.after.unwrap_or_default();
@@ -321,12 +303,12 @@ impl Node {
             },
             ..EventPage::default()
         };
-        self.say_past(tag, past, out);
+        self.events_reply(past)
     }
 
     /// Searches events for the watchers of many locks, one after another, as far as there is time.
     /// Each needs a search of its own.
-    fn look_for_many(&mut self, out: &mut Vec<Output>) {
+    fn look_for_many(&mut self) {
         let mut looks = 0;
         for _ in 0..self.watches.of_many.len() {
             if looks >= WATCH_LOOKS_MAX {
@@ -345,7 +327,7 @@ impl Node {
                 let after = recall.after.unwrap_or_default();
                 looks += history.map_or(0, |history| history.count_after(after));
             }
-            self.look_for(tag, out);
+            self.look_for(tag);
             if self.watches.all.contains_key(&tag) {
                 self.watches.of_many.push_back(tag);
             }

@@ -267,10 +267,7 @@ impl Replica {
             preparing.move_on(self.now);
         }
         self.ask_promises(out);
-        self.promise_oneself(out);
-    }
 
-    fn promise_oneself(&mut self, out: &mut Vec<Effect>) {
         let piece = self.promise_part(self.log.decided().next(), usize::MAX);
         self.on_promise(self.config.me(), self.acceptor.promised(), piece, out);
     }
@@ -280,10 +277,7 @@ impl Replica {
     /// come, the message also tells the voters to wait. Otherwise a voter behind a slow link or
     /// disk would stand itself, and the election would start again.
     pub(super) fn ask_promises(&mut self, out: &mut Vec<Effect>) {
-        let is_open = match &self.role {
-            Role::Preparing(preparing) => self.may_be_promised(preparing),
-            Role::Following | Role::Polling(_) | Role::Leading(_) => false,
-        };
+        let is_open = matches!(&self.role, Role::Preparing(own) if self.may_be_promised(own));
         let Role::Preparing(preparing) = &mut self.role else {
             return;
         };
@@ -348,15 +342,15 @@ impl Replica {
         out: &mut Vec<Effect>,
     ) {
         self.acceptor.see(promised);
-        let (own, is_refused) = match &self.role {
-            Role::Preparing(preparing) => (preparing.ballot, promised > preparing.ballot),
-            Role::Leading(leading) => (leading.ballot(), promised > leading.ballot()),
+        let own = match &self.role {
+            Role::Preparing(preparing) => preparing.ballot,
+            Role::Leading(leading) => leading.ballot(),
             Role::Following | Role::Polling(_) => return,
         };
         if ballot != own {
             return;
         }
-        if is_refused {
+        if promised > own {
             self.follow(out);
         } else if self.leads() {
             self.rewind(from, want, out);

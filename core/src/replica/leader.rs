@@ -383,15 +383,14 @@ impl Replica {
 
     /// Proposes `entry` for the next slot (phase 2a). The leader is its own first acceptor.
     pub(super) fn propose_entry(&mut self, entry: Entry, out: &mut Vec<Effect>) -> Slot {
-        let (ballot, base, slot) = match &self.role {
-            Role::Leading(leading) => (leading.ballot, leading.base, leading.next),
-            Role::Following | Role::Polling(_) | Role::Preparing(_) => return Slot::new(0),
+        let Role::Leading(leading) = &self.role else {
+            return Slot::new(0);
         };
+        let (ballot, base, slot) = (leading.ballot, leading.base, leading.next);
         let bytes = entry.bytes().len();
         let record = self.accept(ballot, base, slot, entry, out);
-        let now = self.now;
         if let Role::Leading(leading) = &mut self.role {
-            leading.proposed(slot, record, bytes, now);
+            leading.proposed(slot, record, bytes, self.now);
         }
         slot
     }

@@ -208,15 +208,11 @@ impl Replica {
 
     fn better_leader(&self, settled: bool) -> Option<(NodeId, Why)> {
         let mine = self.fitness();
-        if self.stops
+        if (self.stops || mine.space != Space::Enough)
             && let Some(successor) = self.last_successor()
         {
-            return Some((successor, Why::Stops));
-        }
-        if mine.space != Space::Enough
-            && let Some(successor) = self.last_successor()
-        {
-            return Some((successor, Why::Space));
+            let why = if self.stops { Why::Stops } else { Why::Space };
+            return Some((successor, why));
         }
         if self.config.drains(self.config.me())
             && let Some((successor, _)) = self.best(|_| true)

@@ -144,19 +144,13 @@ impl Tally {
 
     /// Returns the evidence if a quorum of promises is complete, and the tally otherwise.
     pub(super) fn close(self) -> Result<PromiseQuorum, Self> {
-        let whole = self
-            .promises
-            .values()
-            .filter(|gathered| gathered.is_whole())
-            .count();
-        if whole < self.quorum {
+        let whole = self.promises.values().filter(|given| given.is_whole());
+        if whole.count() < self.quorum {
             return Err(self);
         }
-        let promises = self
-            .promises
-            .into_iter()
-            .filter(|(_, gathered)| gathered.is_whole());
-        Ok(PromiseQuorum::choose(self.ballot, promises.collect()))
+        let promises = self.promises.into_iter();
+        let whole = promises.filter(|(_, given)| given.is_whole());
+        Ok(PromiseQuorum::choose(self.ballot, whole.collect()))
     }
 }
 

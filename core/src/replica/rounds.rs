@@ -56,14 +56,13 @@ impl Rounds {
         self.round
     }
 
-    fn start(&mut self, now: HostTime) -> u64 {
+    fn start(&mut self, now: HostTime) {
         self.round += 1;
         self.sent.push_back((self.round, now));
         if self.sent.len() > REMEMBERED {
             self.sent.pop_front();
         }
         self.next_at = now.plus(PING_INTERVAL);
-        self.round
     }
 
     fn sent_at(&self, round: u64) -> Option<HostTime> {
@@ -79,8 +78,7 @@ impl Replica {
     pub(super) fn start_round(&mut self, out: &mut Vec<Effect>) {
         self.rounds.start(self.now);
         self.raise_beat();
-        let peers: Vec<NodeId> = self.config.peers().collect();
-        for peer in peers {
+        for peer in self.config.peers() {
             self.ping(peer, out);
         }
         self.ask_promises(out);
@@ -130,8 +128,7 @@ impl Replica {
         self.acceptor.see(pong.promised);
         self.catchup.learn(from, pong.decided);
         let now = self.now;
-        let leading = self.role.leading();
-        let leads_at = leading.map(|leading| (leading.ballot(), leading.first_round()));
+
         let was_silent = self.peers.get(&from).is_some_and(|peer| !self.hears(peer));
         if was_silent && self.leader() == Some(from) {
             // What was sent to the leader meanwhile is lost, and the pause between retries has
@@ -146,17 +143,15 @@ impl Replica {
         peer.decided = peer.decided.max(pong.decided);
         peer.promised = peer.promised.max(pong.promised);
         peer.fitness = pong.fitness;
-        if let Role::Leading(leading) = &mut self.role {
-            leading.hear_promise(pong.promised, now);
-        }
-        let Some((ballot, first_round)) = leads_at else {
+        let Role::Leading(leading) = &mut self.role else {
             return;
         };
+        leading.hear_promise(pong.promised, now);
+        let (ballot, first_round) = (leading.ballot(), leading.first_round());
         // A voter that promised a higher ballot, durably or not, no longer confirms this leader.
         if pong.promised <= ballot && pong.round >= first_round && pong.round > peer.confirmed {
             peer.confirmed = pong.round;
-            let asked = self.rounds.sent_at(pong.round);
-            if let (Role::Leading(leading), Some(asked)) = (&mut self.role, asked) {
+            if let Some(asked) = self.rounds.sent_at(pong.round) {
                 let round = (pong.round, asked);
                 leading.clocks.hear(from, pong.clock_ns, round, now);
                 if self.config.votes(from) {
@@ -174,11 +169,9 @@ impl Replica {
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
-        let voters = || {
-            let peers = self.peers.iter();
-            peers.filter(|(node, _)| self.config.votes(**node))
-        };
-        let mut answered: Vec<u64> = voters().map(|(_, peer)| peer.confirmed).collect();
+        let peers = self.peers.iter();
+        let voters = peers.filter(|(node, _)| self.config.votes(**node));
+        let mut answered: Vec<u64> = voters.map(|(_, peer)| peer.confirmed).collect();
         answered.push(self.rounds.round());
         let confirmed = reached(&mut answered, self.config.quorum());
         if confirmed < leading.first_round() || confirmed <= leading.confirmed_round() {

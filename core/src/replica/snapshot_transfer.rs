@@ -138,16 +138,6 @@ impl Incoming {
             .filter(|index| !self.held.contains_key(index))
             .collect()
     }
-
-    /// Takes the next consecutive chunks that have arrived.
-    fn ready(&mut self) -> Vec<(u32, Bytes)> {
-        let mut ready = Vec::new();
-        while let Some(bytes) = self.held.remove(&self.next) {
-            ready.push((self.next, bytes));
-            self.next += 1;
-        }
-        ready
-    }
 }
 
 /// A snapshot that this server asks its peers for although its own log is complete, because it
@@ -410,7 +400,6 @@ impl Replica {
         bytes: Bytes,
         out: &mut Vec<Effect>,
     ) {
-        let now = self.now;
         let Some(incoming) = &mut self.transfer.incoming else {
             return;
         };
@@ -419,19 +408,16 @@ impl Replica {
             return;
         }
         incoming.held.insert(index, bytes);
-        let (chunks, ready) = (incoming.chunks, incoming.ready());
-        if !ready.is_empty() {
-            incoming.moved_at = now;
-            incoming.silent = 0;
-        }
-        for (index, bytes) in ready {
+        while let Some(bytes) = incoming.held.remove(&incoming.next) {
             out.push(Effect::Receive(FetchedChunk {
                 from,
                 id,
-                index,
-                chunks,
+                index: incoming.next,
+                chunks: incoming.chunks,
                 bytes,
             }));
+            incoming.next += 1;
+            (incoming.moved_at, incoming.silent) = (self.now, 0);
         }
         self.ask_chunks(out);
     }

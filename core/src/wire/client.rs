@@ -33,7 +33,7 @@ mod user;
 mod views;
 
 pub use client_connection::{
-    AnswerError, ClientConnection, Explained, Heard, Rejection, ServerMessage, ServerRow,
+    AnswerError, ClientConnection, Explained, Heard, ReadPoint, Rejection, ServerMessage, ServerRow,
 };
 pub use registers::RegisterError;
 pub use server_connection::{Asked, ServerConnection};

@@ -300,7 +300,7 @@ impl NativeSeat {
             key: Key::from_path(key).expect("it is a path"),
         });
         match self.persist(id, &Client::None, &ask)?.0.word {
-            ServerMessage::Lock { view, .. } => Ok(view),
+            ServerMessage::Lock(_, view) => Ok(view),
             word => Err(format!("not inspected: {word:?}")),
         }
     }

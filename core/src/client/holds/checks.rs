@@ -1,6 +1,6 @@
 //! Asks the cluster about single grants.
 
-use super::super::{Client, Loss, Output, belief};
+use super::super::{Client, Loss, belief};
 use crate::ids::Fence;
 use crate::machine::command::Life;
 use crate::query::Verdict;
@@ -29,8 +29,7 @@ impl Client {
         }
         hold.jeopardy = false;
         if let Some(hold) = self.holds.get(&fence) {
-            let news = self.news_of(hold);
-            self.out.push(Output::Grant { fence, news });
+            self.tell(fence, self.news_of(hold));
         }
         self.wake_by(self.now);
     }

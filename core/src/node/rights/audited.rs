@@ -5,7 +5,7 @@ use crate::config::{Principal, Unauthenticated, Verb};
 use crate::ids::TraceId;
 use crate::machine::key::Key;
 use crate::node::input::{Admin, Ask, Request};
-use crate::node::output::{OperatorEvent, Output};
+use crate::node::output::OperatorEvent;
 use alloc::boxed::Box;
 use alloc::string::String;
 use core::net::IpAddr;
@@ -44,12 +44,12 @@ pub enum Finding {
     },
 }
 
-pub(super) fn note(request: &Request, finding: Finding) -> Output {
-    Output::Event(OperatorEvent::Audited(Box::new(Audited {
+pub(super) fn note(request: &Request, finding: Finding) -> OperatorEvent {
+    OperatorEvent::Audited(Box::new(Audited {
         from: request.from,
         trace: request.trace,
         finding,
-    })))
+    }))
 }
 
 /// Why an allowed request is logged, if it is: the client has the token key and does more than

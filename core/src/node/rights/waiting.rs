@@ -5,10 +5,9 @@ use crate::config::{Identity, Reach, Unauthenticated, Verb};
 use crate::ids::ZoneId;
 use crate::machine::Found;
 use crate::machine::answer::{Answer, Event, Refusal};
-use crate::node::output::{Failure, Output};
-use crate::node::pending::say_unknown;
+use crate::node::output::Failure;
+
 use crate::node::{Node, Proofs, Secrets};
-use crate::replica::Effect;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -24,24 +23,15 @@ impl Node {
     }
 
     /// Uses other token keys. Callers whose API keys have ended with one wait no more.
-    pub(in crate::node) fn rotated(
-        &mut self,
-        (secrets, authorities): (&Secrets, Vec<String>),
-        effects: &mut Vec<Effect>,
-        out: &mut Vec<Output>,
-    ) {
+    pub(in crate::node) fn rotated(&mut self, secrets: &Secrets, authorities: Vec<String>) {
         self.proofs = Proofs::new(secrets);
         self.authorities = authorities;
-        self.judge_waiting(effects, out);
+        self.judge_waiting();
     }
 
     /// After a change of rights, refuses callers that may no longer have the locks for which they
     /// wait. Their claims are handled as if the callers had disconnected.
-    pub(in crate::node) fn judge_waiting(
-        &mut self,
-        effects: &mut Vec<Effect>,
-        out: &mut Vec<Output>,
-    ) {
+    pub(in crate::node) fn judge_waiting(&mut self) {
         let mut reaches = BTreeMap::new();
         let mut barred = Vec::new();
         for (tag, by, ticket) in self.pending.callers() {
@@ -58,21 +48,22 @@ impl Node {
             barred.extend(why.map(|why| (tag, if goes_on() { Failure::Unknown } else { why })));
         }
         for (tag, why) in barred {
-            self.gone(tag, false, effects, out);
-            out.push(Output::failed(tag, why));
+            self.gone(tag, false);
+            self.fail(tag, why);
         }
     }
 
     /// Tells the callers of claims whose waits ended in an entry that changed rights to ask again.
     /// The log answers with a timeout also if it was the right that ended.
-    pub(in crate::node) fn doubt_timeouts(&mut self, events: &[Event], out: &mut Vec<Output>) {
+    pub(in crate::node) fn doubt_timeouts(&mut self, events: &[Event]) {
         for event in events {
             if let Event::Ended {
                 ticket,
                 answer: Answer::Refused(Refusal::WaitTimeout { .. }),
             } = event
             {
-                say_unknown(self.pending.ended(*ticket).tags.into_keys(), out);
+                let waiters = self.pending.ended(*ticket);
+                self.say_unknown(waiters.tags.into_keys());
             }
         }
     }

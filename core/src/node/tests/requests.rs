@@ -584,7 +584,8 @@ fn a_command_whose_number_is_forgotten_is_not_waited_for() {
     let cancel = Operation::Cancel {
         ticket: TicketId::new(1),
     };
-    node.order(ZoneId::default(), cancel, &mut Vec::new());
+    node.order(ZoneId::default(), cancel);
+    node.effects.clear();
     for _ in 0..=COMMAND_ID_WINDOW {
         node.pending.next_command_id();
     }

@@ -89,12 +89,8 @@ impl Replica {
         if leading.ballot != ballot || upto >= leading.next {
             return; // about another ballot, whose slots may hold other values
         }
-        if progress.reverts(upto) {
-            return out.push(Effect::Reverted {
-                peer: from,
-                acked: progress.acked_before,
-                upto,
-            });
+        if let Some(report) = progress.reverts(from, upto) {
+            return out.push(report);
         }
         if upto > progress.acked {
             progress.acked = upto;
@@ -152,13 +148,8 @@ impl Replica {
         let Some(progress) = leading.progress.get_mut(&from) else {
             return;
         };
-        if progress.reverts(want.before()) {
-            let (acked, upto) = (progress.acked_before, want.before());
-            return out.push(Effect::Reverted {
-                peer: from,
-                acked,
-                upto,
-            });
+        if let Some(report) = progress.reverts(from, want.before()) {
+            return out.push(report);
         }
         leading.resend(from, want);
     }
@@ -205,15 +196,17 @@ impl Progress {
         }
     }
 
-    /// Whether the follower's disk lost data: after a restart it has less than it had acknowledged
-    /// (rule 7).
-    fn reverts(&mut self, upto: Slot) -> bool {
+    /// The report for the host if the follower's disk lost data: after a restart it has less than
+    /// it had acknowledged (rule 7).
+    fn reverts(&mut self, peer: NodeId, upto: Slot) -> Option<Effect> {
         if upto < self.acked_before {
             self.reverted = true;
-            return true;
+        } else {
+            self.acked_before = Slot::new(0);
         }
-        self.acked_before = Slot::new(0);
+        let acked = self.acked_before;
         self.reverted
+            .then_some(Effect::Reverted { peer, acked, upto })
     }
 }
 

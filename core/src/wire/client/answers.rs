@@ -5,11 +5,12 @@ use super::events::put_past;
 use super::fields::{Field, Fields, put_rows};
 use super::numbers as n;
 use super::registers::{RegisterError, Registers, bad_value};
+use super::server_connection::Open;
 use super::session_contents::put_belongings;
 use super::views::{put_lock, put_standing, put_verdict};
 use super::{StreamError, cut, put_execute, put_fixed, put_flag, put_int, put_text};
 use crate::config::{Config, Shared};
-use crate::ids::{Fence, NodeId, RequestId, SessionId, Slot, Version};
+use crate::ids::{Fence, NodeId, RequestId, Slot, Version};
 use crate::machine::answer::{Answer, Grant, Refusal};
 use crate::machine::schema::schema;
 use crate::node::output::Reply;
@@ -178,16 +179,10 @@ fn name(number: u16) -> &'static str {
     found.map_or("", |(_, name, _)| name)
 }
 
-/// Writes the answer to a request that the command `execute` made.
-pub(super) fn put_reply(
-    out: &mut BytesMut,
-    to: To,
-    execute: u16,
-    (session, is_stale): (Option<SessionId>, bool),
-    config: &Config,
-    reply: &Reply,
-) {
-    to.begin(out);
+/// Writes the answer to an open request.
+pub(super) fn put_reply(out: &mut BytesMut, open: &Open, config: &Config, reply: &Reply) {
+    let (execute, is_stale) = (open.execute, open.is_stale);
+    open.to.begin(out);
     let end = match reply {
         Reply::Decided {
             answer,
@@ -196,7 +191,7 @@ pub(super) fn put_reply(
             unheard: _,
         } => put_decided(out, execute, (answer, *token, *slot), config),
         Reply::Resumed => {
-            session.put(out, n::SESSION_ID);
+            open.session.put(out, n::SESSION_ID);
             n::RESUME_SESSION
         }
         Reply::Lock { view, slot, stamp } => {

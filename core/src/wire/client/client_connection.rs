@@ -56,6 +56,17 @@ pub struct Heard {
     pub word: ServerMessage,
 }
 
+/// The point in the log at which the answer to a query is true.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct ReadPoint {
+    /// The slot.
+    pub slot: Slot,
+    /// The cluster's time at that slot.
+    pub stamp: ClusterTime,
+    /// Whether the server answered alone, so that the answer may be outdated.
+    pub is_stale: bool,
+}
+
 /// The content of a server's answer.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ServerMessage {
@@ -86,61 +97,16 @@ pub enum ServerMessage {
         /// The resumed session.
         session: SessionId,
     },
-    /// The state of one lock.
-    Lock {
-        /// The lock with its holders and waiters.
-        view: LockView,
-        /// The slot at which this is true.
-        slot: Slot,
-        /// The cluster's time at that slot.
-        stamp: ClusterTime,
-        /// Whether the server answered alone, so that the answer may be outdated.
-        is_stale: bool,
-    },
+    /// The state of one lock, with its holders and waiters.
+    Lock(ReadPoint, LockView),
     /// Whether a grant holds.
-    Verdict {
-        /// The verdict on the grant.
-        verdict: Verdict,
-        /// The slot at which this is true.
-        slot: Slot,
-        /// The cluster's time at that slot.
-        stamp: ClusterTime,
-        /// Whether the server answered alone, so that the answer may be outdated.
-        is_stale: bool,
-    },
-    /// The states of several locks.
-    Locks {
-        /// The locks on this page.
-        page: Page,
-        /// The slot at which this is true.
-        slot: Slot,
-        /// The cluster's time at that slot.
-        stamp: ClusterTime,
-        /// Whether the server answered alone, so that the answer may be outdated.
-        is_stale: bool,
-    },
-    /// The position of a waiting claim.
-    Position {
-        /// The position. `None` if the claim does not wait any more.
-        place: Option<PlaceView>,
-        /// The slot at which this is true.
-        slot: Slot,
-        /// The cluster's time at that slot.
-        stamp: ClusterTime,
-        /// Whether the server answered alone, so that the answer may be outdated.
-        is_stale: bool,
-    },
+    Verdict(ReadPoint, Verdict),
+    /// One page of a list of locks.
+    Locks(ReadPoint, Page),
+    /// The position of a waiting claim. `None` if the claim does not wait any more.
+    Position(ReadPoint, Option<PlaceView>),
     /// What would become of a request.
-    Explained {
-        /// The outcome that the request would have.
-        explained: Explained,
-        /// The slot at which this is true.
-        slot: Slot,
-        /// The cluster's time at that slot.
-        stamp: ClusterTime,
-        /// Whether the server answered alone, so that the answer may be outdated.
-        is_stale: bool,
-    },
+    Explained(ReadPoint, Explained),
     /// Events of locks.
     Events {
         /// The events, and where to continue.
@@ -276,7 +242,6 @@ pub struct ClientConnection {
     answer_bytes: usize,
     /// The first row that could not be decoded.
     wrong: Option<(u16, RegisterError)>,
-    skipped: u64,
     mark: Option<ConfigVersion>,
 }
 
@@ -335,11 +300,6 @@ impl ClientConnection {
         put_execute(out, n::HELLO);
     }
 
-    /// How many commands were skipped because this version does not know them.
-    pub const fn skipped(&self) -> u64 {
-        self.skipped
-    }
-
     /// The last version of the shared configuration that the server reported.
     pub const fn mark(&self) -> Option<ConfigVersion> {
         self.mark
@@ -355,14 +315,11 @@ impl ClientConnection {
             }
             let number = command.number;
             let kind = n::kind(number).unwrap_or(Kind::Reserved);
-            if kind == Kind::Reserved {
-                self.skipped += 1;
-                if command.param == Param::Nothing {
-                    // An answer of a later version, which this one cannot decode.
-                    self.clear();
-                }
-            } else {
+            if kind != Kind::Reserved {
                 self.registers.set(command);
+            } else if command.param == Param::Nothing {
+                // An answer of a later version, which this one cannot decode.
+                self.clear();
             }
             bytes.advance(len);
             if kind == Kind::Row
@@ -458,44 +415,14 @@ impl ClientConnection {
             n::RESUME_SESSION => ServerMessage::Resumed {
                 session: Field::get(registers, n::SESSION_ID)?,
             },
-            n::QUERY => ServerMessage::Lock {
-                view: self.locks.pop().ok_or(missing(n::LOCK_ROW))?,
-                slot: Field::get(registers, n::LOG_INDEX)?,
-                stamp: Field::get(registers, n::AGREED_TIME_NS)?,
-                is_stale: registers.flag(n::STALE)?,
-            },
-            n::VERIFY => ServerMessage::Verdict {
-                slot: Field::get(registers, n::LOG_INDEX)?,
-                stamp: Field::get(registers, n::AGREED_TIME_NS)?,
-                is_stale: registers.flag(n::STALE)?,
-                verdict: Verdict {
-                    key: Field::get(registers, n::LOCK_NAME)?,
-                    fence: Field::get(registers, n::FENCE)?,
-                    highest: Field::get(registers, n::HIGHEST_FENCE)?,
-                    held: self.holders.pop().map(|row| row.view),
-                },
-            },
-            n::LIST => ServerMessage::Locks {
-                slot: Field::get(registers, n::LOG_INDEX)?,
-                stamp: Field::get(registers, n::AGREED_TIME_NS)?,
-                is_stale: registers.flag(n::STALE)?,
-                page: Page {
-                    more: registers.flag(n::MORE)?,
-                    locks: core::mem::take(&mut self.locks),
-                },
-            },
-            n::PLACE => ServerMessage::Position {
-                slot: Field::get(registers, n::LOG_INDEX)?,
-                stamp: Field::get(registers, n::AGREED_TIME_NS)?,
-                is_stale: registers.flag(n::STALE)?,
-                place: self.place()?,
-            },
-            n::EXPLAIN => ServerMessage::Explained {
-                slot: Field::get(registers, n::LOG_INDEX)?,
-                stamp: Field::get(registers, n::AGREED_TIME_NS)?,
-                is_stale: registers.flag(n::STALE)?,
-                explained: self.explained()?,
-            },
+            n::QUERY => {
+                let view = self.locks.pop().ok_or(missing(n::LOCK_ROW))?;
+                ServerMessage::Lock(read_point(registers)?, view)
+            }
+            n::VERIFY => ServerMessage::Verdict(read_point(registers)?, self.verdict()?),
+            n::LIST => ServerMessage::Locks(read_point(registers)?, self.page()?),
+            n::PLACE => ServerMessage::Position(read_point(registers)?, self.place()?),
+            n::EXPLAIN => ServerMessage::Explained(read_point(registers)?, self.explained()?),
             n::WATCH => ServerMessage::Events {
                 slot: Field::get(registers, n::LOG_INDEX)?,
                 stamp: Field::get(registers, n::AGREED_TIME_NS)?,
@@ -517,6 +444,21 @@ impl ClientConnection {
             n::REJECTED | n::LOCK_FAILED => ServerMessage::Rejected(self.rejection()?),
             _ => decided(registers, end)?,
         })
+    }
+
+    fn verdict(&mut self) -> Result<Verdict, RegisterError> {
+        Ok(Verdict {
+            key: Field::get(&self.registers, n::LOCK_NAME)?,
+            fence: Field::get(&self.registers, n::FENCE)?,
+            highest: Field::get(&self.registers, n::HIGHEST_FENCE)?,
+            held: self.holders.pop().map(|row| row.view),
+        })
+    }
+
+    fn page(&mut self) -> Result<Page, RegisterError> {
+        let more = self.registers.flag(n::MORE)?;
+        let locks = core::mem::take(&mut self.locks);
+        Ok(Page { more, locks })
     }
 
     /// The position of a ticket. `None` if it does not wait any more.
@@ -563,6 +505,14 @@ impl ClientConnection {
             slot: Field::get(registers, n::LOG_INDEX)?,
         })
     }
+}
+
+fn read_point(registers: &Registers) -> Result<ReadPoint, RegisterError> {
+    Ok(ReadPoint {
+        slot: Field::get(registers, n::LOG_INDEX)?,
+        stamp: Field::get(registers, n::AGREED_TIME_NS)?,
+        is_stale: registers.flag(n::STALE)?,
+    })
 }
 
 /// A server without `CONFIG_HASH` is of an earlier version and reports no configuration.

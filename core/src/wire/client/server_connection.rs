@@ -28,12 +28,12 @@ pub struct Asked {
 
 /// What the connection remembers of a request until its last answer.
 #[derive(Debug)]
-struct Open {
-    to: To,
-    execute: u16,
-    session: Option<SessionId>,
+pub(super) struct Open {
+    pub(super) to: To,
+    pub(super) execute: u16,
+    pub(super) session: Option<SessionId>,
     /// Whether the answer may come from this server alone, and be outdated.
-    is_stale: bool,
+    pub(super) is_stale: bool,
     /// Whether the answer may prove another session.
     may_prove: bool,
     /// The key that the tokens in the answer are bound to.
@@ -56,7 +56,6 @@ pub struct ServerConnection {
     open: BTreeMap<u64, Open>,
     next: u64,
     proved: BTreeSet<SessionId>,
-    skipped: u64,
 }
 
 /// Whether the answer may give the connection the right to use another session.
@@ -121,7 +120,6 @@ impl ServerConnection {
             open: BTreeMap::new(),
             next: 1,
             proved: BTreeSet::new(),
-            skipped: 0,
         };
         answers::put_hello(out, edge.to(), config);
         edge
@@ -164,11 +162,10 @@ impl ServerConnection {
         let Some(open) = self.open.get(&number) else {
             return false;
         };
-        let (session, is_stale) = (open.session, open.is_stale);
+
         let bound = open.bound.and_then(|key| bound_to(&key, reply));
-        let (asked, said) = ((session, is_stale), bound.as_ref().unwrap_or(reply));
-        answers::put_reply(out, open.to, open.execute, asked, config, said);
-        self.learn_session(session, reply);
+        answers::put_reply(out, open, config, bound.as_ref().unwrap_or(reply));
+        self.learn_session(open.session, reply);
         // A server says these without looking at the API key.
         let is_silent = matches!(
             reply,
@@ -186,11 +183,6 @@ impl ServerConnection {
     /// The numbers of all requests that wait for their last answer.
     pub fn open(&self) -> impl Iterator<Item = u64> {
         self.open.keys().copied()
-    }
-
-    /// How many commands were skipped because this version does not know them.
-    pub const fn skipped(&self) -> u64 {
-        self.skipped
     }
 
     /// Lets the connection use a session that it opened, or whose secret it sent.
@@ -255,7 +247,7 @@ impl ServerConnection {
             (Some(Kind::Reserved), _) => self.registers().spoil(unsupported),
             (_, Param::Nothing) => self.execute(config, number, asked, out),
             (Some(_), _) => self.registers().set(command),
-            (None, _) => self.skipped += 1,
+            (None, _) => {} // a register of a later version
         }
         Ok(())
     }

@@ -188,6 +188,8 @@ impl<'a> Parts<'a> {
 
 /// A list with at most [`PARTS_MAX`] items. Reading stops at a longer one, whatever its length
 /// field states.
+#[derive(Serialize)]
+#[serde(transparent)]
 pub(super) struct List<T>(Vec<T>);
 
 impl<T> List<T> {
@@ -198,12 +200,6 @@ impl<T> List<T> {
             "the sender of a message limits its size"
         );
         Self(list)
-    }
-}
-
-impl<T: Serialize> Serialize for List<T> {
-    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.0.serialize(serializer)
     }
 }
 

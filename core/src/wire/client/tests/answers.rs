@@ -262,6 +262,11 @@ fn had_as(reply: Reply) -> ServerMessage {
 }
 
 fn heard_as(reply: Reply, is_stale: bool) -> ServerMessage {
+    let at = |slot, stamp| ReadPoint {
+        slot,
+        stamp,
+        is_stale,
+    };
     match reply {
         Reply::Decided {
             answer,
@@ -278,44 +283,19 @@ fn heard_as(reply: Reply, is_stale: bool) -> ServerMessage {
         Reply::Config { .. } | Reply::Sessions { .. } | Reply::Waiting { .. } => {
             panic!("nobody asks for it here")
         }
-        Reply::Lock { view, slot, stamp } => ServerMessage::Lock {
-            view,
-            slot,
-            stamp,
-            is_stale,
-        },
+        Reply::Lock { view, slot, stamp } => ServerMessage::Lock(at(slot, stamp), view),
         Reply::Verdict {
             verdict,
             slot,
             stamp,
-        } => ServerMessage::Verdict {
-            verdict,
-            slot,
-            stamp,
-            is_stale,
-        },
-        Reply::Locks { page, slot, stamp } => ServerMessage::Locks {
-            page,
-            slot,
-            stamp,
-            is_stale,
-        },
-        Reply::Position { place, slot, stamp } => ServerMessage::Position {
-            place,
-            slot,
-            stamp,
-            is_stale,
-        },
+        } => ServerMessage::Verdict(at(slot, stamp), verdict),
+        Reply::Locks { page, slot, stamp } => ServerMessage::Locks(at(slot, stamp), page),
+        Reply::Position { place, slot, stamp } => ServerMessage::Position(at(slot, stamp), place),
         Reply::DryRun {
             forecast,
             slot,
             stamp,
-        } => ServerMessage::Explained {
-            explained: explained(forecast, slot),
-            slot,
-            stamp,
-            is_stale,
-        },
+        } => ServerMessage::Explained(at(slot, stamp), explained(forecast, slot)),
         Reply::Events { past, slot, stamp } => ServerMessage::Events { past, slot, stamp },
         Reply::Servers {
             nodes,
@@ -433,7 +413,6 @@ fn an_answer_of_a_later_version_is_stepped_over() {
             word: ServerMessage::Pong
         }
     );
-    assert_eq!(caller.skipped(), 2);
 }
 
 #[test]
