@@ -37,9 +37,9 @@ mod pending;
 mod session;
 mod unsettled;
 
-use holds::Hold;
+use holds::OwnGrant;
 use link::Link;
-use pending::{Kind, Pending};
+use pending::{PendingRequest, Purpose};
 use session::Session;
 use unsettled::Unsettled;
 
@@ -350,7 +350,7 @@ pub struct Client {
     config: Option<ConfigVersion>,
     incoming: BytesMut,
     outgoing: BytesMut,
-    pending: BTreeMap<RequestId, Pending>,
+    pending: BTreeMap<RequestId, PendingRequest>,
     calls: BTreeMap<CallId, RequestId>,
     /// Numbers of the session's requests that have no answer (rule 38).
     unanswered: BTreeSet<RequestSeq>,
@@ -361,7 +361,7 @@ pub struct Client {
     letting_go: Unsettled,
     /// Whether a request may be sent that waited for the end of another one.
     may_send: bool,
-    holds: BTreeMap<Fence, Hold>,
+    holds: BTreeMap<Fence, OwnGrant>,
     /// The time before which nothing is due.
     wake: HostTime,
 }
@@ -452,10 +452,12 @@ impl Client {
     /// released. A release that waits for the end of a lock delay does not count.
     pub fn is_settled(&self) -> bool {
         let is_later =
-            |pending: &Pending| pending.first_sent.is_none() && pending.again_at.is_some();
+            |pending: &PendingRequest| pending.first_sent.is_none() && pending.again_at.is_some();
         let mut all = self.pending.values();
-        let may_open = |of: &Pending| of.kind == Kind::Open && of.may_be_done();
-        !all.any(|of| may_open(of) || (of.kind == Kind::Quiet || of.gives_back()) && !is_later(of))
+        let may_open = |of: &PendingRequest| of.kind == Purpose::Open && of.may_be_done();
+        !all.any(|of| {
+            may_open(of) || (of.kind == Purpose::Quiet || of.gives_back()) && !is_later(of)
+        })
     }
 
     /// Until when the caller may rely on a grant of this client. `None` if it must not rely on it,

@@ -57,9 +57,9 @@ use input::{Input, Space};
 use leaderless::Led;
 use outbox::Outbox;
 use output::{Failure, Halt, OperatorEvent, Output, Reply};
-use pending::Pending;
+use pending::PendingCommands;
 use rates::{Alarms, Rates};
-use readiness::Peers;
+use readiness::PeerReports;
 use reads::Reads;
 use snapshots::{Restored, Snapshots};
 use watches::Watches;
@@ -73,11 +73,11 @@ pub struct Node {
     replica: Replica,
     machine: Machine,
     outbox: Outbox,
-    pending: Pending,
+    pending: PendingCommands,
     reads: Reads,
     disk_reads: DiskReads,
     snapshots: Snapshots,
-    readiness: Peers,
+    readiness: PeerReports,
     digests: Digests,
     watches: Watches,
     /// Of zones, and of their users by name.
@@ -226,13 +226,8 @@ impl Node {
         let form = Form::of(replica.config().membership(), config.me());
         let mut machine = Machine::seeded(seed).in_cluster(origin.genesis);
         machine = machine.in_form(form);
-        if let Some(Restored {
-            id,
-            chunks,
-            machine: found,
-            older,
-        }) = snapshot
-        {
+        if let Some(restored) = snapshot {
+            let (id, found) = (restored.id, restored.machine);
             assert!(
                 found.applied() == id.slot && id.slot <= replica.decided(),
                 "what a snapshot holds is decided"
@@ -241,7 +236,7 @@ impl Node {
                 found.form() == form,
                 "a server restores what its role in the epoch of its superblock keeps"
             );
-            for (id, chunks) in older.into_iter().chain([(id, chunks)]) {
+            for (id, chunks) in restored.older.into_iter().chain([(id, restored.chunks)]) {
                 replica.on_snapshot_durable(id, chunks);
             }
             snapshots = Snapshots::new(Some(id));
@@ -261,11 +256,11 @@ impl Node {
             replica,
             machine,
             outbox,
-            pending: Pending::new(config.me(), boot),
+            pending: PendingCommands::new(config.me(), boot),
             reads: Reads::new(boot),
             disk_reads: DiskReads::new(Budget::default(), decided, now),
             snapshots,
-            readiness: Peers::new(decided),
+            readiness: PeerReports::new(decided),
             digests: Digests::default(),
             watches: Watches::default(),
             rates: Rates::default(),

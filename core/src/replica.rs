@@ -74,7 +74,7 @@ use leader::Leading;
 use leader_transfer::LeaderHistory;
 use log::Log;
 use message::{Digest, Message, Proposal};
-use quorum::Piece;
+use quorum::PromisePart;
 use reads::Reads;
 use record::{Record, Recovered};
 use rounds::{Pong, Rounds};
@@ -292,7 +292,7 @@ impl Replica {
             Message::Prepare { ballot, from: first, goes_on } =>
                 self.on_prepare(from, ballot, (first, goes_on), out),
             Message::Promise { ballot, first, next, decided, heard, started, reports } =>
-                self.on_promise(from, ballot, Piece { first, next, decided, heard, started, reports }, out),
+                self.on_promise(from, ballot, PromisePart { first, next, decided, heard, started, reports }, out),
             Message::Accept { ballot, base, first, entries, commit } =>
                 self.on_accept(from, Accept { ballot, base, first, commit }, entries, out),
             Message::Accepted { ballot, upto } => self.on_accepted(from, ballot, upto, out),

@@ -1,6 +1,6 @@
 //! Handles answers: their effect on calls, on the session, and on the grants.
 
-use super::pending::{Kind, Pending};
+use super::pending::{PendingRequest, Purpose};
 use super::{CallId, Client, Failed, Loss, Output};
 use crate::ids::RequestId;
 use crate::limits::DEDUPE_MS;
@@ -59,9 +59,9 @@ impl Client {
         };
         let can_be_missed = match self.pending.get(&id) {
             Some(pending) => match pending.kind {
-                Kind::Call(_) => pending.ask.is_question(),
-                Kind::Quiet => true,
-                Kind::Open | Kind::Resume | Kind::KeepAlive | Kind::Renewal(_) => false,
+                Purpose::Call(_) => pending.ask.is_question(),
+                Purpose::Quiet => true,
+                Purpose::Open | Purpose::Resume | Purpose::KeepAlive | Purpose::Renewal(_) => false,
             },
             None => id != RequestId::default(),
         };
@@ -98,7 +98,7 @@ impl Client {
         if let Some(pending) = self.pending.get_mut(&id) {
             pending.is_in_line = true;
             let first = pending.ticket.replace(ticket).is_none();
-            if first && pending.kind == Kind::Quiet {
+            if first && pending.kind == Purpose::Quiet {
                 let is_of_session = pending.seq().is_some();
                 self.leave_line(ticket, is_of_session);
             }
@@ -115,7 +115,7 @@ impl Client {
         self.release_quietly(Proof::of(grant, token), grant.entered > 0);
     }
 
-    fn accepted(&mut self, id: RequestId, pending: &Pending, word: ServerMessage) {
+    fn accepted(&mut self, id: RequestId, pending: &PendingRequest, word: ServerMessage) {
         let sent = pending.first_sent.unwrap_or(self.now);
         if let Ask::Convert(convert) = &pending.ask {
             self.no_more_converting(convert.fence, id);
@@ -129,7 +129,8 @@ impl Client {
         if let ServerMessage::Resumed { .. } = word {
             return self.session_resumed();
         }
-        if let (Kind::Renewal(fence), ServerMessage::Verdict(_, verdict)) = (pending.kind, &word) {
+        if let (Purpose::Renewal(fence), ServerMessage::Verdict(_, verdict)) = (pending.kind, &word)
+        {
             if self.no_more_renewing(fence, id) {
                 self.left(sent, verdict);
             }
@@ -162,15 +163,19 @@ impl Client {
                 }
             }
             (Answer::Granted(grant), Some(token)) => match pending.kind {
-                Kind::Call(_) if pending.terms.by_proof => self.finish(pending.kind, Ok(word)),
-                Kind::Call(call) => {
+                Purpose::Call(_) if pending.terms.by_proof => self.finish(pending.kind, Ok(word)),
+                Purpose::Call(call) => {
                     let granted = (&grant.clone(), token);
                     if let Ask::Convert(convert) = &pending.ask {
                         return self.converted((convert.fence, call), granted, word);
                     }
                     self.granted(sent, (call, pending.terms.renew), granted, word);
                 }
-                Kind::Quiet | Kind::Open | Kind::Resume | Kind::KeepAlive | Kind::Renewal(_) => {
+                Purpose::Quiet
+                | Purpose::Open
+                | Purpose::Resume
+                | Purpose::KeepAlive
+                | Purpose::Renewal(_) => {
                     self.granted_to_nobody(&pending.ask, (grant, token));
                 }
             },
@@ -182,7 +187,7 @@ impl Client {
         }
     }
 
-    fn rejected(&mut self, id: RequestId, mut pending: Pending, mut no: Rejection) {
+    fn rejected(&mut self, id: RequestId, mut pending: PendingRequest, mut no: Rejection) {
         let now = self.now;
         let code = no.code;
         let later = is_for_now(code);
@@ -193,19 +198,21 @@ impl Client {
         let is_log_asked = no.slot.is_some();
         let loss = if no.hard { Loss::Killed } else { Loss::Session };
         match pending.kind {
-            Kind::KeepAlive => {
+            Purpose::KeepAlive => {
                 self.session.keeping = None;
                 match gone {
                     true => self.session_gone(loss),
                     false => self.session_not_kept(),
                 }
             }
-            Kind::Resume if later => self.rejoin_at(now.plus(Duration::from_millis(50))),
+            Purpose::Resume if later => self.rejoin_at(now.plus(Duration::from_millis(50))),
             // The session's grants live until its ttl ends, and an operator may restore the user's
             // rights.
-            Kind::Resume if is_of_rights(code) => self.rejoin_at(now.plus(Duration::from_secs(1))),
-            Kind::Resume => self.session_gone(loss),
-            Kind::Renewal(fence) => {
+            Purpose::Resume if is_of_rights(code) => {
+                self.rejoin_at(now.plus(Duration::from_secs(1)))
+            }
+            Purpose::Resume => self.session_gone(loss),
+            Purpose::Renewal(fence) => {
                 let later = later || is_of_rights(code);
                 let counts = self.no_more_renewing(fence, id);
                 match later || self.is_being_converted(fence) {
@@ -214,21 +221,21 @@ impl Client {
                     false => {}
                 }
             }
-            Kind::Open if !later => self.session_refused(&no),
-            Kind::Open | Kind::Call(_) | Kind::Quiet if later => {
+            Purpose::Open if !later => self.session_refused(&no),
+            Purpose::Open | Purpose::Call(_) | Purpose::Quiet if later => {
                 pending.put_off(no);
                 let delay = self.backoff(pending.tries);
                 pending.again_at = Some(now.plus(delay));
                 self.wake_by(now.plus(delay));
                 self.pending.insert(id, pending);
             }
-            Kind::Open | Kind::Call(_) | Kind::Quiet => {
+            Purpose::Open | Purpose::Call(_) | Purpose::Quiet => {
                 let in_doubt = pending.is_doubtful && !speaks_of_all(now, &pending, &no);
                 if in_doubt {
                     no.outcome = Outcome::Unknown;
                 }
                 match pending.terms.aside.take() {
-                    Some(hold) if pending.kind != Kind::Quiet && !in_doubt => {
+                    Some(hold) if pending.kind != Purpose::Quiet && !in_doubt => {
                         self.take_back(*hold);
                     }
                     aside => self.give_up_aside(aside),
@@ -280,8 +287,8 @@ impl Client {
         }
     }
 
-    pub(super) fn finish(&mut self, kind: Kind, result: Result<ServerMessage, Failed>) {
-        if let Kind::Call(call) = kind {
+    pub(super) fn finish(&mut self, kind: Purpose, result: Result<ServerMessage, Failed>) {
+        if let Purpose::Call(call) = kind {
             self.answer(call, result);
         }
     }
@@ -297,7 +304,7 @@ impl Client {
 /// Whether a refusal is final for all attempts of a request, including those whose answers were
 /// lost. It is if the log refused it and remembers the request: for long if it has a number in its
 /// session, and for a while if it has a key. A request with neither can be repeated without harm.
-fn speaks_of_all(now: HostTime, pending: &Pending, no: &Rejection) -> bool {
+fn speaks_of_all(now: HostTime, pending: &PendingRequest, no: &Rejection) -> bool {
     let is_remembered = match (pending.client, pending.first_sent) {
         (Some(command::Client::Key(_)), Some(sent)) => {
             now.since(sent) < Duration::from_millis(DEDUPE_MS)

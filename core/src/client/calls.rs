@@ -1,8 +1,10 @@
 //! Requests until they are answered. A request has the same id at every server that it is sent to.
 
 use super::link::Phase;
-use super::pending::{Kind, Pending, Terms};
-use super::{CALLS_MAX, CallId, Client, Failed, HOLDS_MAX, Hold, Loss, Output, PENDING_MAX, Want};
+use super::pending::{PendingRequest, Purpose, Terms};
+use super::{
+    CALLS_MAX, CallId, Client, Failed, HOLDS_MAX, Loss, Output, OwnGrant, PENDING_MAX, Want,
+};
 use crate::ids::{RequestId, TicketId};
 use crate::limits::{
     HOLDER_BYTES_MAX, KEY_BYTES_MAX, LOCK_DELAY_MS_MAX, PRIORITY_MAX, REASON_BYTES_MAX,
@@ -41,7 +43,7 @@ impl Client {
         };
         let ask = self.ask_for(want, &mut terms)?;
         let give_up = self.now.plus(self.settings.patience);
-        let mut pending = Pending::new(Kind::Call(call), ask, give_up);
+        let mut pending = PendingRequest::new(Purpose::Call(call), ask, give_up);
         pending.terms = terms;
         let id = self.new_id();
         if let Ask::Convert(convert) = &pending.ask
@@ -162,7 +164,7 @@ impl Client {
             self.drop_pending(id);
             return self.give_up_aside(aside);
         }
-        pending.kind = Kind::Quiet;
+        pending.kind = Purpose::Quiet;
         pending.give_up = give_up;
         // A server that has not seen the claim must not queue it.
         if let Ask::Acquire(Acquire { wait_ms, .. }) | Ask::Convert(Convert { wait_ms, .. }) =
@@ -185,35 +187,39 @@ impl Client {
     /// Cancels a waiting claim that no caller wants any more. Only a session itself can cancel its
     /// claims.
     pub(super) fn leave_line(&mut self, ticket: TicketId, is_of_session: bool) {
-        self.attempt_counted(Kind::Quiet, Ask::Cancel { ticket }, is_of_session);
+        self.attempt_counted(Purpose::Quiet, Ask::Cancel { ticket }, is_of_session);
     }
 
     /// Sends a request of the client itself, under a new id.
-    pub(super) fn attempt(&mut self, kind: Kind, ask: Ask) {
+    pub(super) fn attempt(&mut self, kind: Purpose, ask: Ask) {
         self.attempt_counted(kind, ask, false);
     }
 
     /// Like [`Self::attempt`]. `counts` tells that a retry must be recognized, because the request
     /// must not be done twice.
-    pub(super) fn attempt_counted(&mut self, kind: Kind, ask: Ask, counts: bool) {
+    pub(super) fn attempt_counted(&mut self, kind: Purpose, ask: Ask, counts: bool) {
         let id = self.new_id();
-        if kind == Kind::KeepAlive {
+        if kind == Purpose::KeepAlive {
             self.session.keeping = Some(id);
         }
         // A renewal without a quick answer is tried at another server while there is time.
         let patience = match kind {
-            Kind::KeepAlive => self.session.ttl() / 6,
-            Kind::Renewal(fence) => self.holds.get(&fence).map_or(Duration::ZERO, Hold::ttl) / 6,
-            Kind::Call(_) | Kind::Quiet | Kind::Resume | Kind::Open => self.settings.patience,
+            Purpose::KeepAlive => self.session.ttl() / 6,
+            Purpose::Renewal(fence) => {
+                self.holds.get(&fence).map_or(Duration::ZERO, OwnGrant::ttl) / 6
+            }
+            Purpose::Call(_) | Purpose::Quiet | Purpose::Resume | Purpose::Open => {
+                self.settings.patience
+            }
         };
         let give_up = match kind {
             // With another id it could open a second session besides one whose answer was lost.
-            Kind::Quiet | Kind::Open => HostTime::MAX,
-            Kind::Call(_) | Kind::Resume | Kind::KeepAlive | Kind::Renewal(_) => {
+            Purpose::Quiet | Purpose::Open => HostTime::MAX,
+            Purpose::Call(_) | Purpose::Resume | Purpose::KeepAlive | Purpose::Renewal(_) => {
                 self.now.plus(patience.min(self.settings.patience))
             }
         };
-        let mut pending = Pending::new(kind, ask, give_up);
+        let mut pending = PendingRequest::new(kind, ask, give_up);
         pending.terms.counts = counts;
         self.pending.insert(id, pending);
         self.wake_by(give_up);
@@ -223,7 +229,7 @@ impl Client {
     /// Releases the grant of these locks at the time `at`. No caller waits for the answer.
     pub(super) fn release_at(&mut self, at: HostTime, proof: Proof, parts: &Parts) {
         let ask = Ask::Release { proof, all: true };
-        let mut pending = Pending::new(Kind::Quiet, ask, HostTime::MAX);
+        let mut pending = PendingRequest::new(Purpose::Quiet, ask, HostTime::MAX);
         pending.again_at = Some(at);
         let id = self.new_id();
         self.pending.insert(id, pending);
@@ -249,10 +255,11 @@ impl Client {
     /// stood back, because it must follow the request that it waited for, also on the next
     /// connection.
     fn renumbered(&mut self, id: RequestId) -> RequestId {
-        let again = |pending: &Pending| {
+        let again = |pending: &PendingRequest| {
             let renews = matches!(pending.ask, Ask::Renew { .. });
             let is_sent = pending.first_sent.is_some();
-            pending.stands_back || is_sent && (renews || matches!(pending.kind, Kind::Renewal(_)))
+            pending.stands_back
+                || is_sent && (renews || matches!(pending.kind, Purpose::Renewal(_)))
         };
         if !self.pending.get(&id).is_some_and(again) {
             return id;
@@ -262,7 +269,7 @@ impl Client {
         };
         let fresh = self.new_id();
         (pending.first_sent, pending.stands_back) = (None, false);
-        if let Kind::Call(call) = pending.kind {
+        if let Purpose::Call(call) = pending.kind {
             self.calls.insert(call, fresh);
         }
         self.pending.insert(fresh, pending);
@@ -274,7 +281,7 @@ impl Client {
         let Some(pending) = self.pending.get(&id) else {
             return;
         };
-        let joins = matches!(pending.kind, Kind::Open | Kind::Resume);
+        let joins = matches!(pending.kind, Purpose::Open | Purpose::Resume);
         let may = match self.link.phase {
             Phase::Ready => true,
             Phase::Joining => joins,
@@ -284,15 +291,15 @@ impl Client {
         if !may || pending.sent.is_some() || !is_due {
             return;
         }
-        let stands_back = if let (Kind::Call(_), Ask::Acquire(claim)) = (pending.kind, &pending.ask)
-        {
-            // A claim that enters a grant would lose it again if that grant is about to be
-            // released.
-            self.given_up.meets(&claim.parts)
-                || claim.reentrant && self.letting_go.meets(&claim.parts)
-        } else {
-            false
-        };
+        let stands_back =
+            if let (Purpose::Call(_), Ask::Acquire(claim)) = (pending.kind, &pending.ask) {
+                // A claim that enters a grant would lose it again if that grant is about to be
+                // released.
+                self.given_up.meets(&claim.parts)
+                    || claim.reentrant && self.letting_go.meets(&claim.parts)
+            } else {
+                false
+            };
         if stands_back {
             if let Some(pending) = self.pending.get_mut(&id) {
                 pending.stands_back = true;
@@ -318,7 +325,7 @@ impl Client {
             .ask(id, &client, &pending.ask, &mut self.outgoing);
         let renewed = match (&pending.ask, pending.kind) {
             (Ask::Renew { proof, .. }, _) => Some(proof.fence),
-            (_, Kind::Renewal(fence)) => Some(fence),
+            (_, Purpose::Renewal(fence)) => Some(fence),
             _ => None,
         };
         if let Some(hold) = renewed.and_then(|fence| self.holds.get_mut(&fence)) {
@@ -335,7 +342,7 @@ impl Client {
     /// Ends all claims that a caller waits for.
     pub(super) fn fail_claims(&mut self, no: &Rejection) {
         let claims = self.pending.extract_if(.., |_, pending| is_wanted(pending));
-        let kinds: Vec<Kind> = claims.map(|(_, pending)| pending.kind).collect();
+        let kinds: Vec<Purpose> = claims.map(|(_, pending)| pending.kind).collect();
         for kind in kinds {
             self.finish(kind, Err(Failed::Rejected(no.clone())));
         }
@@ -343,9 +350,10 @@ impl Client {
 
     /// Ends the calls that no server has received.
     pub(super) fn fail_unheard(&mut self) {
-        let is_unheard = |of: &Pending| matches!(of.kind, Kind::Call(_)) && !of.may_be_done();
+        let is_unheard =
+            |of: &PendingRequest| matches!(of.kind, Purpose::Call(_)) && !of.may_be_done();
         let unheard = self.pending.iter().filter(|(_, of)| is_unheard(of));
-        let unheard: Vec<(RequestId, Kind)> = unheard.map(|(id, of)| (*id, of.kind)).collect();
+        let unheard: Vec<(RequestId, Purpose)> = unheard.map(|(id, of)| (*id, of.kind)).collect();
         for (id, kind) in unheard {
             self.finish(kind, Err(Failed::TimedOut { sent: false }));
             self.drop_pending(id);
@@ -403,7 +411,7 @@ impl Client {
             aside => self.give_up_aside(aside),
         }
         match kind {
-            Kind::Call(_) => {
+            Purpose::Call(_) => {
                 let failed = self.failure(id, goes_on || may_be_done);
                 self.finish(kind, Err(failed));
                 if goes_on {
@@ -411,8 +419,8 @@ impl Client {
                 }
                 self.drop_pending(id);
             }
-            Kind::Quiet => self.doubt(id),
-            Kind::Open | Kind::Resume | Kind::KeepAlive | Kind::Renewal(_) => {
+            Purpose::Quiet => self.doubt(id),
+            Purpose::Open | Purpose::Resume | Purpose::KeepAlive | Purpose::Renewal(_) => {
                 // A server that answers pings but not this request is useless.
                 self.drop_pending(id);
                 self.drop_link();
@@ -423,7 +431,7 @@ impl Client {
     /// Why a call is given up. If it waits for the client's session, the reason is what prevents
     /// the session from being opened.
     fn failure(&self, id: RequestId, may_be_done: bool) -> Failed {
-        let opening = || self.pending.values().find(|of| of.kind == Kind::Open);
+        let opening = || self.pending.values().find(|of| of.kind == Purpose::Open);
         let pending = self.pending.get(&id);
         let waits_for_session = pending.is_some_and(|of| of.first_sent.is_none());
         let why = if waits_for_session { opening() } else { None };
@@ -458,10 +466,10 @@ impl Client {
 }
 
 /// Whether this is a claim that a caller waits for.
-const fn is_wanted(pending: &Pending) -> bool {
+const fn is_wanted(pending: &PendingRequest) -> bool {
     matches!(
         (pending.kind, &pending.ask),
-        (Kind::Call(_), Ask::Acquire(_))
+        (Purpose::Call(_), Ask::Acquire(_))
     )
 }
 

@@ -1,7 +1,7 @@
 //! The grants that a client holds, and until when it relies on them.
 
 use super::link::Phase;
-use super::pending::Kind;
+use super::pending::Purpose;
 use super::{CallId, Client, Failed, Loss, News, Output, belief};
 use crate::ids::{Fence, RequestId, SessionId};
 use crate::machine::answer::Grant;
@@ -20,7 +20,7 @@ mod regained;
 
 /// A grant of this client.
 #[derive(Debug)]
-pub(super) struct Hold {
+pub(super) struct OwnGrant {
     fence: Fence,
     parts: Parts,
     life: Life,
@@ -62,7 +62,7 @@ struct Transferring {
     give_up: HostTime,
 }
 
-impl Hold {
+impl OwnGrant {
     /// A grant without a deadline of its own.
     fn of(grant: &Grant, token: Token) -> Self {
         Self {
@@ -111,21 +111,21 @@ impl Hold {
 
 impl Client {
     /// Until when the caller may rely on a grant. `None` if it has no end.
-    pub(super) fn until(&self, hold: &Hold) -> Option<HostTime> {
+    pub(super) fn until(&self, hold: &OwnGrant) -> Option<HostTime> {
         let until = match hold.life {
             Life::Static | Life::Fixed { .. } if hold.until == HostTime::MAX => return None,
             Life::Lease { .. } | Life::Static | Life::Fixed { .. } => hold.until,
             Life::Session => {
                 let open = self.session.open.as_ref();
                 let open = open.filter(|open| Some(open.id) == hold.session);
-                open.map_or(HostTime::ZERO, super::session::Open::until)
+                open.map_or(HostTime::ZERO, super::session::LiveSession::until)
             }
         };
         Some(until.min(hold.last.unwrap_or(HostTime::MAX)))
     }
 
     /// The current news about a grant.
-    fn news_of(&self, hold: &Hold) -> News {
+    fn news_of(&self, hold: &OwnGrant) -> News {
         match (self.until(hold), hold.last) {
             (Some(until), Some(last)) => News::Revoked { until, last },
             (until, _) => News::Until(until),
@@ -138,7 +138,7 @@ impl Client {
 
     /// When to warn the caller that the grant may be lost. `None` if the grant has no end, or one
     /// that the caller knows.
-    fn jeopardy_at(&self, hold: &Hold) -> Option<HostTime> {
+    fn jeopardy_at(&self, hold: &OwnGrant) -> Option<HostTime> {
         if hold.last.is_some() && self.until(hold) == hold.last {
             return None;
         }
@@ -193,14 +193,14 @@ impl Client {
             hold.handing.push(handing);
             return self.hand_out(grant.fence);
         }
-        let hold = Hold {
+        let hold = OwnGrant {
             until,
             last,
             renew_at: if renew { renew_at } else { HostTime::MAX },
             renews: renew,
             is_unsure: grant.life == Life::Static && grant.remaining_ms.is_some_and(is_much),
             handing: vec![handing],
-            ..Hold::of(grant, token)
+            ..OwnGrant::of(grant, token)
         };
         self.holds.insert(grant.fence, hold);
         self.hand_out(grant.fence);
@@ -384,7 +384,7 @@ impl Client {
         }
     }
 
-    fn fences(&self, which: impl Fn(&Hold) -> bool) -> Vec<Fence> {
+    fn fences(&self, which: impl Fn(&OwnGrant) -> bool) -> Vec<Fence> {
         let found = self.holds.iter().filter(|(_, hold)| which(hold));
         found.map(|(fence, _)| *fence).collect()
     }
@@ -436,13 +436,13 @@ impl Client {
 
     /// Stops relying on a grant that is to be transferred, at the send instead of the answer (rule
     /// 14).
-    pub(super) fn put_aside(&mut self, fence: Fence) -> Option<Hold> {
+    pub(super) fn put_aside(&mut self, fence: Fence) -> Option<OwnGrant> {
         self.holds.get(&fence).filter(|hold| !hold.is_unheard())?;
         self.holds.remove(&fence)
     }
 
     /// Holds a grant again. Another claim may have entered it meanwhile and been answered first.
-    fn put_back(&mut self, mut hold: Hold) {
+    fn put_back(&mut self, mut hold: OwnGrant) {
         if let Some(entered) = self.holds.remove(&hold.fence) {
             hold.entries += entered.entries;
             hold.delay = hold.delay.max(entered.delay);
@@ -452,7 +452,7 @@ impl Client {
     }
 
     /// Relies on a grant again, because its transfer was refused.
-    pub(super) fn take_back(&mut self, hold: Hold) {
+    pub(super) fn take_back(&mut self, hold: OwnGrant) {
         let fence = hold.fence;
         self.put_back(hold);
         self.hand_out(fence);
@@ -460,7 +460,7 @@ impl Client {
     }
 
     /// Releases a grant whose transfer has an unknown outcome.
-    pub(super) fn give_up_aside(&mut self, aside: Option<Box<Hold>>) {
+    pub(super) fn give_up_aside(&mut self, aside: Option<Box<OwnGrant>>) {
         if let Some(hold) = aside {
             self.release_at(self.now, hold.proof(), &hold.parts);
         }
@@ -468,7 +468,7 @@ impl Client {
 
     /// Releases what a call was granted, because the caller gave the call up.
     pub(super) fn release_handed(&mut self, call: CallId) {
-        let of_call = |hold: &Hold| hold.handing.iter().any(|handing| handing.call == call);
+        let of_call = |hold: &OwnGrant| hold.handing.iter().any(|handing| handing.call == call);
         for fence in self.fences(of_call) {
             let Some(hold) = self.holds.get_mut(&fence) else {
                 continue;
@@ -487,7 +487,7 @@ impl Client {
     /// Releases a grant. No caller waits for the answer.
     pub(super) fn release_quietly(&mut self, proof: Proof, counts: bool) {
         let ask = Ask::Release { proof, all: false };
-        self.attempt_counted(Kind::Quiet, ask, counts);
+        self.attempt_counted(Purpose::Quiet, ask, counts);
     }
 
     pub(super) fn holds_due(&mut self) {
@@ -550,6 +550,6 @@ impl Client {
         } else {
             Ask::Renew { proof, ttl_ms }
         };
-        self.attempt(Kind::Renewal(fence), ask);
+        self.attempt(Purpose::Renewal(fence), ask);
     }
 }

@@ -1,6 +1,6 @@
 //! The client's connection. There is one at a time.
 
-use super::pending::{Kind, Pending};
+use super::pending::{PendingRequest, Purpose};
 use super::{Client, LinkId, Output};
 use crate::ids::RequestId;
 use crate::time::HostTime;
@@ -270,10 +270,12 @@ impl Client {
     /// Drops requests that the client makes again with new ids on the next connection.
     fn forget_attempts(&mut self) {
         self.pending.retain(|_, pending| match pending.kind {
-            Kind::Call(_) | Kind::Quiet | Kind::Open => true,
-            Kind::Resume | Kind::KeepAlive | Kind::Renewal(_) => false,
+            Purpose::Call(_) | Purpose::Quiet | Purpose::Open => true,
+            Purpose::Resume | Purpose::KeepAlive | Purpose::Renewal(_) => false,
         });
-        self.pending.values_mut().for_each(Pending::lose_answer);
+        self.pending
+            .values_mut()
+            .for_each(PendingRequest::lose_answer);
         for hold in self.holds.values_mut() {
             hold.renewing = None;
         }

@@ -1,7 +1,7 @@
 //! Decides how servers recognize a retry: by its number in the session (rule 38), or by the
 //! request's id.
 
-use super::pending::{Kind, Pending};
+use super::pending::{PendingRequest, Purpose};
 use super::{Client, Failed};
 use crate::ids::{RequestId, RequestSeq, SessionId};
 use crate::limits::SESSION_WINDOW;
@@ -28,7 +28,7 @@ impl Client {
             None => {}
         }
         if !pending.is_claim() && !pending.terms.counts {
-            let key = (pending.kind == Kind::Open).then_some(id);
+            let key = (pending.kind == Purpose::Open).then_some(id);
             return Some(key.map_or(command::Client::None, command::Client::Key));
         }
         let session = self.session.id();
@@ -94,7 +94,7 @@ impl Client {
 
     /// Ends all calls that were made in a session that is gone.
     pub(super) fn fail_session(&mut self, session: SessionId) {
-        let of_session = |pending: &Pending| pending.session() == Some(session);
+        let of_session = |pending: &PendingRequest| pending.session() == Some(session);
         let failed = self
             .pending
             .extract_if(.., |_, pending| of_session(pending));

@@ -1,6 +1,6 @@
 //! A request without an answer, and what may have become of it.
 
-use super::{CallId, Failed, Hold};
+use super::{CallId, Failed, OwnGrant};
 use crate::ids::{Fence, RequestSeq, SessionId, TicketId};
 use crate::machine::command;
 use crate::machine::parts::Parts;
@@ -14,7 +14,7 @@ use core::time::Duration;
 
 /// The purpose of a request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Kind {
+pub(super) enum Purpose {
     /// A caller waits for it.
     Call(CallId),
     /// No caller waits for it.
@@ -31,8 +31,8 @@ pub(super) enum Kind {
 
 /// A request without an answer.
 #[derive(Debug)]
-pub(super) struct Pending {
-    pub(super) kind: Kind,
+pub(super) struct PendingRequest {
+    pub(super) kind: Purpose,
     pub(super) ask: Ask,
     /// How servers recognize a retry. It is chosen at the first send.
     pub(super) client: Option<command::Client>,
@@ -69,11 +69,11 @@ pub(super) struct Terms {
     /// Whether it converts a grant that this client does not hold.
     pub(super) by_proof: bool,
     /// The grant that is being transferred.
-    pub(super) aside: Option<Box<Hold>>,
+    pub(super) aside: Option<Box<OwnGrant>>,
 }
 
-impl Pending {
-    pub(super) fn new(kind: Kind, ask: Ask, give_up: HostTime) -> Self {
+impl PendingRequest {
+    pub(super) fn new(kind: Purpose, ask: Ask, give_up: HostTime) -> Self {
         Self {
             kind,
             ask,

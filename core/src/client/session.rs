@@ -1,7 +1,7 @@
 //! The client's session, which it resumes at each new server.
 
 use super::link::Phase;
-use super::pending::Kind;
+use super::pending::Purpose;
 use super::{Client, Loss, Output, belief};
 use crate::ids::{Fence, RequestId, RequestSeq, SessionId};
 use crate::machine::answer::Taken;
@@ -16,7 +16,7 @@ use core::time::Duration;
 /// The session of a client.
 #[derive(Debug, Default)]
 pub(super) struct Session {
-    pub(super) open: Option<Open>,
+    pub(super) open: Option<LiveSession>,
     /// The keep-alive in progress.
     pub(super) keeping: Option<RequestId>,
     /// Whether the caller closed the session, or it could not be opened. The next claim then opens
@@ -25,7 +25,7 @@ pub(super) struct Session {
 }
 
 #[derive(Debug)]
-pub(super) struct Open {
+pub(super) struct LiveSession {
     pub(super) id: SessionId,
     secret: Token,
     ttl: Duration,
@@ -87,7 +87,7 @@ impl ConnectionDeadline {
     }
 }
 
-impl Open {
+impl LiveSession {
     /// A session whose deadline is unknown, such as one that an earlier client opened.
     const fn found(of: SessionText) -> Self {
         Self {
@@ -128,7 +128,7 @@ impl Client {
     /// because its free request numbers are unknown.
     #[must_use]
     pub fn resuming(mut self, session: SessionText) -> Self {
-        self.session.open = Some(Open::found(session));
+        self.session.open = Some(LiveSession::found(session));
         self.next_seq = RequestSeq::default();
         self
     }
@@ -171,7 +171,7 @@ impl Client {
     pub(super) fn join(&mut self) {
         self.link.phase = Phase::Joining;
         if let Some(SessionText { session, secret }) = self.session() {
-            return self.attempt(Kind::Resume, Ask::Resume { session, secret });
+            return self.attempt(Purpose::Resume, Ask::Resume { session, secret });
         }
         let Some(settings) = &self.settings.session else {
             return self.joined();
@@ -180,7 +180,7 @@ impl Client {
             return self.joined();
         }
         // All attempts have one id, so a retry finds the session that the first one opened.
-        let opening = self.pending.iter().find(|(_, p)| p.kind == Kind::Open);
+        let opening = self.pending.iter().find(|(_, p)| p.kind == Purpose::Open);
         if let Some((id, _)) = opening {
             let id = *id;
             return self.send(id);
@@ -191,7 +191,7 @@ impl Client {
             threads: settings.threads,
             grace_ms: settings.grace_ms,
         };
-        self.attempt(Kind::Open, ask);
+        self.attempt(Purpose::Open, ask);
     }
 
     /// Handles the answer that the session is open. It was first asked for at `sent`.
@@ -212,12 +212,12 @@ impl Client {
         } else {
             sent.plus(ttl / 3)
         };
-        self.session.open = Some(Open {
+        self.session.open = Some(LiveSession {
             ttl,
             until: belief::until(sent, ttl),
             near,
             keep_at,
-            ..Open::found(of)
+            ..LiveSession::found(of)
         });
         self.unanswered.clear();
         self.next_seq = RequestSeq::new(1);
@@ -365,7 +365,7 @@ impl Client {
         }
         let (session, keep_at) = (open.id, open.keep_at);
         if self.now >= keep_at {
-            self.attempt(Kind::KeepAlive, Ask::KeepAlive { session });
+            self.attempt(Purpose::KeepAlive, Ask::KeepAlive { session });
         } else {
             self.wake_by(keep_at);
         }

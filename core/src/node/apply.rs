@@ -2,7 +2,7 @@
 
 use super::Node;
 use super::output::{Failure, Halt, OperatorEvent, Output, Reply};
-use super::pending::{AbandonedTicket, ReplyTo, Waiting, comes_back};
+use super::pending::{AbandonedTicket, ProposedCommand, ReplyTo, comes_back};
 use super::rights::leave_out_others;
 use crate::entry::Entry;
 use crate::ids::{Slot, Tag, TicketId, ZoneId};
@@ -211,7 +211,13 @@ impl Node {
         }
     }
 
-    fn answer(&mut self, slot: Slot, command_id: CommandId, waiting: &Waiting, mut answer: Answer) {
+    fn answer(
+        &mut self,
+        slot: Slot,
+        command_id: CommandId,
+        waiting: &ProposedCommand,
+        mut answer: Answer,
+    ) {
         let caller = &waiting.caller;
         if let (false, Answer::Queued { ticket, .. }) = (caller.is_request, &answer) {
             self.dismiss_overtaken(caller.zone, *ticket, caller.tag);

@@ -8,28 +8,28 @@ use crate::machine::command::Operation;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
-type Whose = (ZoneId, SessionId);
+type SessionKey = (ZoneId, SessionId);
 
 /// Sessions that depend on a connection, with the connections that their clients have to this
 /// server.
 #[derive(Debug, Default)]
 pub(super) struct Attached {
-    sessions: BTreeMap<Whose, BTreeSet<u64>>,
-    conns: BTreeMap<u64, BTreeSet<Whose>>,
+    sessions: BTreeMap<SessionKey, BTreeSet<u64>>,
+    conns: BTreeMap<u64, BTreeSet<SessionKey>>,
     /// Sessions that lost their last connection to this server while there was no leader. The next
     /// leader is told once for each.
-    unsaid: BTreeSet<Whose>,
+    unsaid: BTreeSet<SessionKey>,
 }
 
 impl Attached {
-    fn add(&mut self, whose: Whose, conn: u64) {
+    fn add(&mut self, whose: SessionKey, conn: u64) {
         self.sessions.entry(whose).or_default().insert(conn);
         self.conns.entry(conn).or_default().insert(whose);
     }
 
     /// Removes a closed connection, and returns the sessions that have no other connection to this
     /// server.
-    fn closed(&mut self, conn: u64) -> Vec<Whose> {
+    fn closed(&mut self, conn: u64) -> Vec<SessionKey> {
         let mut left = self.conns.remove(&conn).unwrap_or_default();
         left.retain(|whose| {
             let others = self.sessions.get_mut(whose);
@@ -52,7 +52,7 @@ impl Attached {
 
     /// Removes the sessions of a connection that have ended. A connection that carries the
     /// keep-alives of many clients, as over HTTP, may never close.
-    fn sweep(&mut self, conn: u64, is_over: impl Fn(&Whose) -> bool) {
+    fn sweep(&mut self, conn: u64, is_over: impl Fn(&SessionKey) -> bool) {
         let all = self.conns.get(&conn).into_iter().flatten();
         for whose in all.copied().filter(is_over).collect::<Vec<_>>() {
             self.forget(whose);
@@ -60,7 +60,7 @@ impl Attached {
     }
 
     /// Removes a session that ended, or that no longer depends on a connection.
-    fn forget(&mut self, whose: Whose) {
+    fn forget(&mut self, whose: SessionKey) {
         for conn in self.sessions.remove(&whose).unwrap_or_default() {
             if let Some(others) = self.conns.get_mut(&conn) {
                 others.remove(&whose);
@@ -89,7 +89,7 @@ impl Node {
         }
         if let Answer::Refused(Refusal::SessionGone | Refusal::SessionKilled) = answer {
             let machine = &self.machine;
-            let is_over = |(zone, session): &Whose| !machine.has_session(*zone, *session);
+            let is_over = |(zone, session): &SessionKey| !machine.has_session(*zone, *session);
             return self.attached.sweep(tag.conn, is_over);
         }
         let Some(session) = kept_alive(answer) else {

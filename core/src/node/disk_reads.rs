@@ -16,7 +16,7 @@ use core::time::Duration;
 
 /// The server for which a part of the log is read.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Reader {
+enum ReadFor {
     /// This server itself, which applies its own log after a restart.
     Own,
     /// A follower that catches up.
@@ -86,7 +86,7 @@ pub(super) struct DiskReads {
     spent: u64,
     spent_at: HostTime,
     /// The read of the log that is in progress, and the first slot it reads.
-    reading: Option<(Reader, Slot)>,
+    reading: Option<(ReadFor, Slot)>,
     /// The chunk that is being read, and the peer that asked for it.
     chunk: Option<(NodeId, SnapshotId, u32)>,
     own: Option<Slot>,
@@ -187,7 +187,7 @@ const NANOS: u128 = 1_000_000_000;
 impl Node {
     /// Reads this server's own log from `from` on, before all requests of peers.
     pub(super) fn load_own(&mut self, from: Slot) {
-        if !matches!(self.disk_reads.reading, Some((Reader::Own, _))) {
+        if !matches!(self.disk_reads.reading, Some((ReadFor::Own, _))) {
             self.disk_reads.own = Some(from);
         }
     }
@@ -200,7 +200,7 @@ impl Node {
         if self.disk_reads.reading.is_none()
             && let Some(from) = self.disk_reads.own.take_if(|from| *from <= settled)
         {
-            self.read_log(Reader::Own, from);
+            self.read_log(ReadFor::Own, from);
         }
         while !self.disk_reads.wishes.is_empty()
             && self.disk_reads.may_give(self.now)
@@ -216,7 +216,7 @@ impl Node {
         }
     }
 
-    fn read_log(&mut self, reader: Reader, from: Slot) {
+    fn read_log(&mut self, reader: ReadFor, from: Slot) {
         self.disk_reads.reading = Some((reader, from));
         let upto = self.disk_reads.settled.upto;
         self.out.push(Output::Load { from, upto });
@@ -231,7 +231,7 @@ impl Node {
         } else if from <= self.snapshots.floor() {
             self.replica.offer_snapshot(peer, from, &mut self.effects);
         } else if from <= self.disk_reads.settled.upto {
-            self.read_log(Reader::Peer(peer), from);
+            self.read_log(ReadFor::Peer(peer), from);
         }
     }
 
@@ -248,7 +248,7 @@ impl Node {
         };
         assert!(first == from, "the log answers what it was asked");
         match reader {
-            Reader::Peer(peer) => {
+            ReadFor::Peer(peer) => {
                 // A snapshot may have been installed meanwhile. The log below it is not reliable
                 // any more.
                 if entries.is_empty() || first <= self.snapshots.floor() {
@@ -257,7 +257,7 @@ impl Node {
                     self.give(peer, first, entries);
                 }
             }
-            Reader::Own => self.apply_loaded(first, entries),
+            ReadFor::Own => self.apply_loaded(first, entries),
         }
     }
 

@@ -15,7 +15,7 @@ use bytes::Bytes;
 use core::time::Duration;
 
 pub(super) use ticket_waiters::{AbandonedTicket, TicketWaiters};
-pub(super) use waiting::{ReplyTo, Waiting, comes_back};
+pub(super) use waiting::{ProposedCommand, ReplyTo, comes_back};
 
 mod abandoned_commands;
 mod ticket_waiters;
@@ -37,13 +37,13 @@ enum Retry {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Pending {
+pub(super) struct PendingCommands {
     me: NodeId,
     boot: Boot,
     seq: u64,
-    commands: BTreeMap<u64, Waiting>,
+    commands: BTreeMap<u64, ProposedCommand>,
     /// Commands that are not proposed again, because their callers left.
-    left: BTreeMap<u64, Waiting>,
+    left: BTreeMap<u64, ProposedCommand>,
     by_tag: BTreeMap<Tag, u64>,
     tickets: BTreeMap<TicketId, TicketWaiters>,
     tickets_by_tag: BTreeMap<Tag, TicketId>,
@@ -57,7 +57,7 @@ pub(super) struct Pending {
     check_at: Option<HostTime>,
 }
 
-impl Pending {
+impl PendingCommands {
     pub(super) fn new(me: NodeId, boot: Boot) -> Self {
         Self {
             me,
@@ -125,7 +125,7 @@ impl Pending {
         if let Some(tag) = caller.tag {
             self.by_tag.insert(tag, number);
         }
-        let waiting = Waiting {
+        let waiting = ProposedCommand {
             caller,
             command: codec::encode(command),
             until: command.validity.until,
@@ -141,7 +141,7 @@ impl Pending {
     }
 
     /// The log answered a command. Returns the command if this start of this server proposed it.
-    pub(super) fn answered(&mut self, command_id: CommandId) -> Option<Waiting> {
+    pub(super) fn answered(&mut self, command_id: CommandId) -> Option<ProposedCommand> {
         if command_id.node != self.me || command_id.boot != self.boot {
             return None;
         }
@@ -348,7 +348,7 @@ impl Pending {
     }
 
     fn plan(&mut self, now: HostTime) {
-        let due = |waiting: &Waiting| match waiting.caller.tag {
+        let due = |waiting: &ProposedCommand| match waiting.caller.tag {
             Some(_) => waiting
                 .retry_at(self.answered)
                 .min(waiting.born.plus(REQUEST_PATIENCE)),

@@ -25,7 +25,7 @@ struct PeerReport {
 
 /// The reports of all peers.
 #[derive(Debug, Default)]
-pub(super) struct Peers {
+pub(super) struct PeerReports {
     heard: BTreeMap<NodeId, PeerReport>,
     pub(super) draining: bool,
     /// The slot up to which entries were decided when this server started. Until it is applied
@@ -33,7 +33,7 @@ pub(super) struct Peers {
     begun_at: Slot,
 }
 
-impl Peers {
+impl PeerReports {
     /// For a server that starts with entries decided up to `begun_at`.
     pub(super) fn new(begun_at: Slot) -> Self {
         Self {

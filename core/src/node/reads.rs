@@ -16,7 +16,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 #[derive(Debug)]
-struct Asked {
+struct PendingQuery {
     tag: Tag,
     by: (Identity, ZoneId),
     query: Query,
@@ -26,7 +26,7 @@ struct Asked {
 /// Queries that share one request to the leader.
 #[derive(Debug)]
 struct Batch {
-    asked: Vec<Asked>,
+    asked: Vec<PendingQuery>,
     sent_at: HostTime,
     /// The leader's answer. The state at this slot or later answers the queries.
     at: Option<(Slot, ClusterTime)>,
@@ -38,7 +38,7 @@ pub(super) struct Reads {
     /// [`Boot::first_question`]), so that an answer to a batch of an earlier start never matches
     /// (etcd #21399).
     nonce: u64,
-    fresh: Vec<Asked>,
+    fresh: Vec<PendingQuery>,
     batches: BTreeMap<u64, Batch>,
     count: usize,
     /// How long to wait for the leader before this server asks again. It is twice the leader's last
@@ -64,7 +64,7 @@ impl Reads {
     pub(super) fn ask(&mut self, tag: Tag, by: (Identity, ZoneId), query: Query, born: HostTime) {
         self.count += 1;
         self.check_at = self.check_at.or(Some(born.plus(FORWARD_RETRY)));
-        self.fresh.push(Asked {
+        self.fresh.push(PendingQuery {
             tag,
             by,
             query,
@@ -159,7 +159,7 @@ impl Node {
         for (_, batch) in ready.collect::<Vec<_>>() {
             let (_, stamp) = batch.at.unwrap_or_default();
             let stamp = stamp.max(self.machine.stamp());
-            for Asked { tag, by, query, .. } in batch.asked {
+            for PendingQuery { tag, by, query, .. } in batch.asked {
                 self.reads.count -= 1;
                 self.reply_to(tag, (&by.0, by.1), &query, stamp);
             }

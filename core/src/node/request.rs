@@ -4,7 +4,7 @@
 use super::Node;
 use super::input::{Admin, Ask, Convert, Proof, Query, Request, Watch, said};
 use super::output::{Failure, Guessed, OperatorEvent, Reply};
-use super::pending::{ReplyTo, Waiting};
+use super::pending::{ProposedCommand, ReplyTo};
 use super::rights::Rate;
 use crate::config::{Identity, Principal};
 use crate::ids::{Tag, TraceId, ZoneId};
@@ -66,7 +66,7 @@ impl Node {
             .depends_on_rights()
             .then(|| Box::new(request.clone()));
         match self.plan(by, request.ask)? {
-            Plan::Propose(operation) => {
+            Handling::Propose(operation) => {
                 let caller = ReplyTo {
                     tag: Some(tag),
                     zone,
@@ -80,10 +80,10 @@ impl Node {
                 };
                 self.propose(caller, user, (operation, rates))?;
             }
-            Plan::Read(query) => self.read(tag, by, query)?,
-            Plan::Look(query) => self.reply_to(tag, by, &query, self.machine.stamp()),
-            Plan::Watch(watch) => self.watch(tag, by, watch)?,
-            Plan::Say(reply) => self.reply(tag, reply),
+            Handling::Read(query) => self.read(tag, by, query)?,
+            Handling::Look(query) => self.reply_to(tag, by, &query, self.machine.stamp()),
+            Handling::Watch(watch) => self.watch(tag, by, watch)?,
+            Handling::Say(reply) => self.reply(tag, reply),
         }
         Ok(())
     }
@@ -98,7 +98,7 @@ impl Node {
         let zone = request.zone;
         let who = request.identity();
         let by = (&who, zone);
-        let Plan::Propose(operation) = self.plan(by, request.ask)? else {
+        let Handling::Propose(operation) = self.plan(by, request.ask)? else {
             return Err(Failure::Invalid(NOT_EXPLAINED).into());
         };
         let client = client_of(&user, request.client);
@@ -134,7 +134,11 @@ impl Node {
 
     /// Decides how to handle `ask`. Proofs are checked here, before anything is proposed. So the
     /// log gets no invalid commands, and applying an entry only compares values (rule 24).
-    pub(super) fn plan(&self, (who, zone): (&Identity, ZoneId), ask: Ask) -> Result<Plan, Stop> {
+    pub(super) fn plan(
+        &self,
+        (who, zone): (&Identity, ZoneId),
+        ask: Ask,
+    ) -> Result<Handling, Stop> {
         self.check_ready(&ask)?;
         if let Some((proof, act)) = ask.proof() {
             self.check_proof(zone, proof, act)?;
@@ -162,28 +166,28 @@ impl Node {
             Ask::Admin(Admin::Unheard(unheard)) => Operation::Unheard(unheard),
             Ask::Resume { session, secret } => {
                 let is_right = self.proofs.is_session(zone, session, &secret);
-                let resumed = is_right.then_some(Plan::Say(Reply::Resumed));
+                let resumed = is_right.then_some(Handling::Say(Reply::Resumed));
                 return resumed.ok_or(Stop::Wrong(Guessed::Session(session)));
             }
-            Ask::Read(query) => return Ok(Plan::Read(query)),
-            Ask::Watch(watch) => return Ok(Plan::Watch(watch)),
+            Ask::Read(query) => return Ok(Handling::Read(query)),
+            Ask::Watch(watch) => return Ok(Handling::Watch(watch)),
             Ask::Explain { .. } => return Err(Failure::Invalid(NOT_EXPLAINED).into()),
-            Ask::Stale(query) => return Ok(Plan::Look(query)),
+            Ask::Stale(query) => return Ok(Handling::Look(query)),
             Ask::Servers | Ask::Admin(Admin::HandOver { .. }) => {
-                return Ok(Plan::Say(self.servers()));
+                return Ok(Handling::Say(self.servers()));
             }
-            Ask::Me => return Ok(Plan::Say(self.whoami(who))),
+            Ask::Me => return Ok(Handling::Say(self.whoami(who))),
             Ask::Elsewhere { ask, .. } => return self.plan_elsewhere(who, ask.inner()),
         });
         if self.machine.level() < operation.since() {
             return Err(Failure::Invalid(TOO_OLD).into());
         }
-        Ok(Plan::Propose(operation))
+        Ok(Handling::Propose(operation))
     }
 
     /// The answer to a request for a zone that does not exist. A request that needs no rule gets
     /// the same answer as in an existing zone.
-    fn plan_elsewhere(&self, who: &Identity, ask: &Ask) -> Result<Plan, Stop> {
+    fn plan_elsewhere(&self, who: &Identity, ask: &Ask) -> Result<Handling, Stop> {
         let is_proof = matches!(
             ask,
             Ask::Release { .. }
@@ -192,9 +196,9 @@ impl Node {
                 | Ask::Read(Query::SessionContents { .. })
         );
         if *ask == Ask::Me {
-            Ok(Plan::Say(self.whoami(who)))
+            Ok(Handling::Say(self.whoami(who)))
         } else if *ask == Ask::Servers {
-            Ok(Plan::Say(self.servers()))
+            Ok(Handling::Say(self.servers()))
         } else if is_proof {
             Err(Failure::BadProof.into())
         } else {
@@ -294,7 +298,7 @@ impl Node {
 
     /// Handles a command that reached the log too late and changed nothing. Its caller is still
     /// connected, so it is proposed again if there is time, and if the caller still has the right.
-    pub(super) fn ask_again(&mut self, tag: Tag, waiting: &Waiting) {
+    pub(super) fn ask_again(&mut self, tag: Tag, waiting: &ProposedCommand) {
         let (caller, born) = (&waiting.caller, waiting.born);
         let request = caller.to_check.as_ref();
         let checked = request.map(|request| self.check_again(request));
@@ -387,7 +391,7 @@ impl From<Failure> for Stop {
     }
 }
 
-pub(super) enum Plan {
+pub(super) enum Handling {
     Propose(Operation),
     Read(Query),
     /// Answered from this server's own state.

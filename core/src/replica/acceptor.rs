@@ -3,9 +3,9 @@
 //! The superblock alone holds the promise. It is durable there before any record of its ballot is
 //! written (rule 3), so no durable record carries a higher ballot.
 
-use super::log::{Log, Open};
+use super::log::{Log, OpenSlot};
 use super::message::{Message, Report};
-use super::quorum::Piece;
+use super::quorum::PromisePart;
 use super::record::Record;
 use super::{Effect, Replica, Role, Until};
 use crate::config::Membership;
@@ -28,7 +28,7 @@ const FIRST_PART_BYTES: usize = 16 << 10;
 
 /// The part of a promise that was sent last.
 #[derive(Clone, Copy, Debug)]
-struct Told {
+struct SentPromisePart {
     ballot: Ballot,
     first: Slot,
     bytes_max: usize,
@@ -62,7 +62,7 @@ pub(super) struct Acceptor {
     seen: Ballot,
     epoch: Epoch,
     nacked: Option<(Slot, HostTime)>,
-    told: Option<Told>,
+    told: Option<SentPromisePart>,
     /// The slot of the last `DecidedHint` written since the start.
     hinted: Slot,
 }
@@ -115,7 +115,7 @@ impl Acceptor {
             let more = if is_next { told.bytes_max / 2 } else { 0 };
             told.bytes_max.saturating_add(more)
         });
-        self.told = Some(Told {
+        self.told = Some(SentPromisePart {
             ballot,
             first,
             bytes_max,
@@ -227,7 +227,7 @@ impl Replica {
     /// Builds a part of a promise (phase 1b) that begins at slot `from` and fits a frame. The
     /// candidate then asks for the next part. Each part covers all slots of its range, so it stays
     /// valid if slots are decided between two parts. Decided slots are not reported (rule 2).
-    pub(super) fn promise_part(&self, from: Slot, bytes_max: usize) -> Piece {
+    pub(super) fn promise_part(&self, from: Slot, bytes_max: usize) -> PromisePart {
         let first = from.max(self.log.decided().next());
         let (mut reports, mut bytes, mut next) = (Vec::new(), 0, None);
         for (slot, open) in self.log.opens_from(first) {
@@ -244,7 +244,7 @@ impl Replica {
                 entry: open.entry.clone(),
             });
         }
-        Piece {
+        PromisePart {
             first,
             next,
             decided: self.log.decided(),
@@ -396,7 +396,7 @@ impl Replica {
         self.acceptor.wrote(record);
         self.election.accepted(ballot, entry.stamp());
         let ballot = Some(ballot);
-        self.log.accept(slot, Open { ballot, entry });
+        self.log.accept(slot, OpenSlot { ballot, entry });
         record
     }
 

@@ -9,7 +9,7 @@
 
 use super::election::TRY;
 use super::message::Message;
-use super::quorum::{Piece, Tally};
+use super::quorum::{PromisePart, PromiseTally};
 use super::{Effect, Replica, Role};
 use crate::ids::{Ballot, NodeId, Slot};
 use crate::limits::{OPEN_SLOTS_MAX, PING_INTERVAL};
@@ -52,7 +52,7 @@ impl Polling {
 /// A candidate that gathers promises.
 #[derive(Clone, Debug)]
 pub(super) struct Preparing {
-    tally: Tally,
+    tally: PromiseTally,
     ballot: Ballot,
     /// When it last made progress: it stood, its own promise became durable, or a part of another
     /// promise arrived.
@@ -62,7 +62,7 @@ pub(super) struct Preparing {
     open_at: HostTime,
     /// When the prepare was sent. The promises confirm the time since then.
     sent: HostTime,
-    asked: BTreeMap<NodeId, Asked>,
+    asked: BTreeMap<NodeId, PrepareRetry>,
     /// While the next part of a promise may arrive, which is for twice the time that the last part
     /// took.
     goes_on_until: HostTime,
@@ -72,7 +72,7 @@ pub(super) struct Preparing {
 /// doubled after each try without an answer. On a slow link a part may wait behind repeated
 /// answers.
 #[derive(Clone, Copy, Debug)]
-struct Asked {
+struct PrepareRetry {
     first: HostTime,
     last: HostTime,
     pause: Duration,
@@ -113,12 +113,12 @@ impl Preparing {
     fn question(&mut self, voter: NodeId, has_promised: bool, now: HostTime) -> Option<Slot> {
         let missing = self.tally.missing(voter)?;
         let asked = match self.asked.get(&voter) {
-            None => Asked {
+            None => PrepareRetry {
                 first: now,
                 last: now,
                 pause: PING_INTERVAL,
             },
-            Some(asked) if now.since(asked.last) >= asked.pause => Asked {
+            Some(asked) if now.since(asked.last) >= asked.pause => PrepareRetry {
                 last: now,
                 pause: asked.pause * if has_promised { 2 } else { 1 },
                 ..*asked
@@ -135,7 +135,8 @@ impl Preparing {
         let took = self.asked.get(&voter).map(|asked| now.since(asked.first));
         let pause = PING_INTERVAL.max(took.unwrap_or_default() * 2);
         let (first, last) = (now, now);
-        self.asked.insert(voter, Asked { first, last, pause });
+        self.asked
+            .insert(voter, PrepareRetry { first, last, pause });
         self.goes_on_until = self.goes_on_until.max(now.plus(pause));
         Some(missing)
     }
@@ -249,7 +250,7 @@ impl Replica {
         let ballot = self.next_ballot();
         self.acceptor.promise(ballot, out);
         self.role = Role::Preparing(Preparing {
-            tally: Tally::new(ballot, self.config.quorum(), self.log.decided().next()),
+            tally: PromiseTally::new(ballot, self.config.quorum(), self.log.decided().next()),
             ballot,
             moved_at: self.now,
             open_at: self.now,
@@ -302,7 +303,7 @@ impl Replica {
         &mut self,
         from: NodeId,
         ballot: Ballot,
-        piece: Piece,
+        piece: PromisePart,
         out: &mut Vec<Effect>,
     ) {
         let now = self.now;

@@ -28,7 +28,7 @@ const OPEN_MAX: usize = 8;
 
 /// What the clocks showed in one round of pings.
 #[derive(Clone, Debug)]
-struct Round {
+struct ClockSample {
     number: u64,
     asked: HostTime,
     shown: BTreeMap<NodeId, u64>,
@@ -39,9 +39,9 @@ struct Round {
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClockWatch {
     since: HostTime,
-    first: Option<Round>,
-    last: Option<Round>,
-    open: VecDeque<Round>,
+    first: Option<ClockSample>,
+    last: Option<ClockSample>,
+    open: VecDeque<ClockSample>,
     /// Servers that restarted, so their clocks started again.
     restarted: BTreeSet<NodeId>,
 }
@@ -70,7 +70,7 @@ impl ClockWatch {
         if self.open.back().is_none_or(|last| last.number < number) {
             self.close(|_| false);
             let shown = BTreeMap::new();
-            self.open.push_back(Round {
+            self.open.push_back(ClockSample {
                 number,
                 asked,
                 shown,
@@ -89,15 +89,15 @@ impl ClockWatch {
 
     /// Closes the oldest open rounds that are `over`, or that are too many. A round is kept if it
     /// is the best first or last one to compare.
-    fn close(&mut self, over: impl Fn(&Round) -> bool) {
+    fn close(&mut self, over: impl Fn(&ClockSample) -> bool) {
         while let Some(round) = self.open.pop_front() {
             if !over(&round) && self.open.len() + 1 < OPEN_MAX {
                 self.open.push_front(round);
                 return;
             }
             let is_early = round.asked.since(self.since) <= EDGE;
-            let begins = |first: &Round| is_early && round.shown.len() > first.shown.len();
-            let ends = |last: &Round| {
+            let begins = |first: &ClockSample| is_early && round.shown.len() > first.shown.len();
+            let ends = |last: &ClockSample| {
                 round.shown.len() >= last.shown.len() || round.asked.since(last.asked) > EDGE
             };
             if self.first.as_ref().is_none_or(begins) {

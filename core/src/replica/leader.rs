@@ -24,7 +24,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use core::time::Duration;
 use outranked::Outranked;
-use queue::Queue;
+use queue::ProposalQueue;
 use replication::Progress;
 
 /// A proposed slot that is not decided.
@@ -41,7 +41,7 @@ struct Proposed {
 
 /// An accept of the leader itself that is not durable.
 #[derive(Clone, Copy, Debug)]
-struct Own {
+struct UnsyncedAccept {
     record: RecordNo,
     slot: Slot,
     at: HostTime,
@@ -59,12 +59,12 @@ pub(super) struct Leading {
     next: Slot,
     commit: Slot,
     /// The leader's own accepts that are not durable. Its vote counts after its own sync.
-    own: VecDeque<Own>,
+    own: VecDeque<UnsyncedAccept>,
     own_acked: Slot,
     proposed: VecDeque<Proposed>,
     proposed_bytes: usize,
     progress: BTreeMap<NodeId, Progress>,
-    queue: Queue,
+    queue: ProposalQueue,
     /// Whether the node wants an entry even without commands, because agreed time must be written.
     wants_entry: bool,
     pub(super) clock: AgreedClock,
@@ -110,7 +110,7 @@ impl Leading {
             proposed: VecDeque::new(),
             proposed_bytes: 0,
             progress: peers.map(progress).collect(),
-            queue: Queue::default(),
+            queue: ProposalQueue::default(),
             wants_entry: false,
             clock,
             clocks: ClockWatch::new(since),
@@ -230,7 +230,7 @@ impl Leading {
             traces: Vec::new(),
         });
         self.proposed_bytes += bytes;
-        self.own.push_back(Own { record, slot, at });
+        self.own.push_back(UnsyncedAccept { record, slot, at });
     }
 
     /// The slot up to which `node` has acknowledged the log of this ballot. Zero for a server that
@@ -294,7 +294,7 @@ impl Leading {
         if log.decided() > self.commit {
             return Err("more is decided at the leader than it committed");
         }
-        let foreign = |(slot, open): (Slot, &super::log::Open)| {
+        let foreign = |(slot, open): (Slot, &super::log::OpenSlot)| {
             slot > self.base && open.ballot.is_some_and(|ballot| ballot != self.ballot)
         };
         if log.opens().any(foreign) {

@@ -17,7 +17,7 @@ use alloc::vec::Vec;
 
 /// A value accepted for a slot above `decided`.
 #[derive(Clone, Debug)]
-pub(super) struct Open {
+pub(super) struct OpenSlot {
     /// The ballot. `None` if the value is known to be decided and an earlier slot is missing.
     pub(super) ballot: Option<Ballot>,
     pub(super) entry: Entry,
@@ -47,7 +47,7 @@ pub(super) struct Log {
     bounds: Window,
     window: VecDeque<Entry>,
     window_bytes: usize,
-    open: BTreeMap<Slot, Open>,
+    open: BTreeMap<Slot, OpenSlot>,
     /// The last decided stop-sign, until [`Self::take_stop`] takes it.
     stop: Option<Entry>,
     /// The latest leader whose `LeaderStart` was ever in this log.
@@ -75,7 +75,7 @@ impl Log {
             }
             let ballot = ballot.filter(|_| !is_old);
             log.hear_start(entry.start_at(slot));
-            log.open.insert(slot, Open { ballot, entry });
+            log.open.insert(slot, OpenSlot { ballot, entry });
         }
         log.settle();
         log
@@ -109,7 +109,7 @@ impl Log {
             .map_or(self.decided, |(slot, _)| *slot)
     }
 
-    pub(super) fn open(&self, slot: Slot) -> Option<&Open> {
+    pub(super) fn open(&self, slot: Slot) -> Option<&OpenSlot> {
         self.open.get(&slot)
     }
 
@@ -126,15 +126,15 @@ impl Log {
         )
     }
 
-    pub(super) fn opens(&self) -> impl Iterator<Item = (Slot, &Open)> {
+    pub(super) fn opens(&self) -> impl Iterator<Item = (Slot, &OpenSlot)> {
         self.open.iter().map(|(slot, open)| (*slot, open))
     }
 
-    pub(super) fn opens_from(&self, first: Slot) -> impl Iterator<Item = (Slot, &Open)> {
+    pub(super) fn opens_from(&self, first: Slot) -> impl Iterator<Item = (Slot, &OpenSlot)> {
         self.open.range(first..).map(|(slot, open)| (*slot, open))
     }
 
-    pub(super) fn accept(&mut self, slot: Slot, open: Open) {
+    pub(super) fn accept(&mut self, slot: Slot, open: OpenSlot) {
         assert!(slot > self.decided, "a decided slot has its value");
         if let Some(before) = self.open.get(&slot) {
             assert!(

@@ -1,6 +1,6 @@
 //! Counts promises, and proves that they were counted.
 //!
-//! Only `Tally::close` makes a [`PromiseQuorum`], so code that takes one cannot run without a
+//! Only `PromiseTally::close` makes a [`PromiseQuorum`], so code that takes one cannot run without a
 //! quorum of complete promises. Other crates cannot forge it:
 //!
 //! ```compile_fail,E0451
@@ -21,7 +21,7 @@ use alloc::vec::Vec;
 
 /// One part of a promise.
 #[derive(Clone, Debug)]
-pub(super) struct Piece {
+pub(super) struct PromisePart {
     pub(super) first: Slot,
     pub(super) next: Option<Slot>,
     pub(super) decided: Slot,
@@ -30,7 +30,7 @@ pub(super) struct Piece {
     pub(super) reports: Vec<Report>,
 }
 
-impl Piece {
+impl PromisePart {
     /// The message that reports this part to the candidate of `ballot`.
     pub(super) fn under(self, ballot: Ballot) -> Message {
         Message::Promise {
@@ -66,7 +66,7 @@ impl Gathered {
     }
 
     /// Adds a part, and returns whether it covers slots that were missing.
-    fn add(&mut self, piece: Piece) -> bool {
+    fn add(&mut self, piece: PromisePart) -> bool {
         self.decided = self.decided.max(piece.decided);
         self.heard = self.heard.max(piece.heard);
         self.started = self.started.max(piece.started);
@@ -104,14 +104,14 @@ fn reaches_further(next: Option<Slot>, than: Option<Slot>) -> bool {
 
 /// The promises for one ballot that have arrived.
 #[derive(Clone, Debug)]
-pub(super) struct Tally {
+pub(super) struct PromiseTally {
     ballot: Ballot,
     quorum: usize,
     first: Slot,
     promises: BTreeMap<NodeId, Gathered>,
 }
 
-impl Tally {
+impl PromiseTally {
     /// Starts without promises for `ballot`. A promise is complete when it covers every slot from
     /// `first` on, since earlier slots are decided.
     pub(super) const fn new(ballot: Ballot, quorum: usize, first: Slot) -> Self {
@@ -125,7 +125,7 @@ impl Tally {
 
     /// Adds a part of the promise of `from`, and returns whether it covers slots that were missing.
     /// A repeated part counts once.
-    pub(super) fn count(&mut self, from: NodeId, piece: Piece) -> bool {
+    pub(super) fn count(&mut self, from: NodeId, piece: PromisePart) -> bool {
         let new = || Gathered::new(self.first);
         self.promises.entry(from).or_insert_with(new).add(piece)
     }

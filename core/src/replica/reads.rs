@@ -18,7 +18,7 @@ struct Asked {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Waiting {
+struct PendingRead {
     round: u64,
     slot: Slot,
     asked: Asked,
@@ -27,7 +27,7 @@ struct Waiting {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reads {
     fresh: Vec<Asked>,
-    waiting: VecDeque<Waiting>,
+    waiting: VecDeque<PendingRead>,
 }
 
 impl Reads {
@@ -84,7 +84,7 @@ impl Replica {
         let fresh = core::mem::take(&mut self.reads.fresh);
         let waiting = fresh
             .into_iter()
-            .map(|asked| Waiting { round, slot, asked });
+            .map(|asked| PendingRead { round, slot, asked });
         self.reads.waiting.extend(waiting);
         self.start_round(out);
     }
@@ -95,8 +95,9 @@ impl Replica {
             return;
         };
         let stamp = leading.stamp(now);
-        let is_confirmed = |read: &mut Waiting| read.round <= confirmed;
-        while let Some(Waiting { slot, asked, .. }) = self.reads.waiting.pop_front_if(is_confirmed)
+        let is_confirmed = |read: &mut PendingRead| read.round <= confirmed;
+        while let Some(PendingRead { slot, asked, .. }) =
+            self.reads.waiting.pop_front_if(is_confirmed)
         {
             let nonce = asked.nonce;
             out.push(if asked.by == self.config.me() {

@@ -39,7 +39,7 @@ mod pins;
 
 /// A durable snapshot of this server.
 #[derive(Clone, Copy, Debug)]
-struct Kept {
+struct DurableSnapshot {
     id: SnapshotId,
     chunks: u32,
 }
@@ -54,7 +54,7 @@ struct Offer {
 
 /// A snapshot that is being fetched.
 #[derive(Clone, Debug)]
-struct Incoming {
+struct SnapshotDownload {
     id: SnapshotId,
     chunks: u32,
     source: NodeId,
@@ -76,7 +76,7 @@ struct Incoming {
     instead: Option<Offer>,
 }
 
-impl Incoming {
+impl SnapshotDownload {
     const fn begin(Offer { from, id, chunks }: Offer, now: HostTime) -> Self {
         Self {
             id,
@@ -183,12 +183,12 @@ impl SnapshotRequest {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct SnapshotTransfer {
-    newest: Option<Kept>,
+    newest: Option<DurableSnapshot>,
     /// The snapshot before the newest one.
-    older: Option<Kept>,
+    older: Option<DurableSnapshot>,
     /// The snapshots that peers are fetching.
     pins: Pins,
-    incoming: Option<Incoming>,
+    incoming: Option<SnapshotDownload>,
     wish: Option<SnapshotRequest>,
     /// The last snapshot could not be used. Nothing is fetched before this time.
     rests_until: Option<HostTime>,
@@ -233,7 +233,7 @@ impl Replica {
             .newest
             .is_none_or(|newest| newest.id.slot < id.slot)
         {
-            transfer.older = transfer.newest.replace(Kept { id, chunks });
+            transfer.older = transfer.newest.replace(DurableSnapshot { id, chunks });
             transfer.pins.on_newer();
         }
         if let Some(wish) = transfer.wish.take_if(|wish| id.slot >= wish.from)
@@ -259,7 +259,7 @@ impl Replica {
     /// Takes the host's report that the disk no longer has this snapshot. It is no longer offered.
     pub fn on_snapshot_lost(&mut self, id: SnapshotId) {
         let transfer = &mut self.transfer;
-        let is_other = |kept: &Kept| kept.id != id;
+        let is_other = |kept: &DurableSnapshot| kept.id != id;
         transfer.pins.lose(id);
         transfer.older = transfer.older.filter(is_other);
         transfer.newest = transfer.newest.filter(is_other);
@@ -305,7 +305,7 @@ impl Replica {
     /// Offers the newest snapshot to `peer`, which asked for slots from `first` on that the log no
     /// longer has.
     pub fn offer_snapshot(&self, peer: NodeId, first: Slot, out: &mut Vec<Effect>) {
-        if let Some(Kept { id, chunks }) = self.transfer.newest
+        if let Some(DurableSnapshot { id, chunks }) = self.transfer.newest
             && id.slot >= first
         {
             out.push(Effect::send(peer, Message::SnapshotOffer { id, chunks }));
@@ -387,7 +387,7 @@ impl Replica {
             self.follow(out);
         }
         self.abandon(out);
-        self.transfer.incoming = Some(Incoming::begin(offer, self.now));
+        self.transfer.incoming = Some(SnapshotDownload::begin(offer, self.now));
         self.ask_chunks(out);
     }
 

@@ -4,7 +4,7 @@
 use super::Identity;
 use super::bytes::u64_of;
 use super::damage::{Damage, Problem};
-use super::record::{Found, Kind, record_at};
+use super::record::{CheckedRecord, RecordKind, record_at};
 use crate::entry::Entry;
 use crate::ids::{Ballot, Lsn, SegmentNo, Slot};
 use crate::limits::BATCH_BYTES_MAX;
@@ -68,7 +68,7 @@ pub struct Plan {
 
 /// The position of a group, as the table needs it.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Span {
+pub(super) struct GroupExtent {
     pub(super) segment: SegmentNo,
     /// The offset of the group's first record in its segment.
     pub(super) offset: u64,
@@ -87,7 +87,7 @@ impl SlotIndex {
     }
 
     /// Adds a new last group, which has entries for `slots`.
-    pub(super) fn add(&mut self, span: Span, slots: impl Iterator<Item = Slot>) {
+    pub(super) fn add(&mut self, span: GroupExtent, slots: impl Iterator<Item = Slot>) {
         let none = (Slot::new(u64::MAX), Slot::new(0));
         let (min, max) = slots.fold(none, |(min, max), slot| (min.min(slot), max.max(slot)));
         let last = self.shelves.last_mut();
@@ -248,11 +248,11 @@ impl Plan {
         Ok(())
     }
 
-    fn consider(&mut self, found: &Found<'_>) -> Result<(), Problem> {
+    fn consider(&mut self, found: &CheckedRecord<'_>) -> Result<(), Problem> {
         let ballot = match found.head.kind {
-            Kind::Accepted => Some(found.head.ballot),
-            Kind::Decided => None,
-            Kind::DecidedHint | Kind::Seal | Kind::Pad => return Ok(()),
+            RecordKind::Accepted => Some(found.head.ballot),
+            RecordKind::Decided => None,
+            RecordKind::DecidedHint | RecordKind::Seal | RecordKind::Pad => return Ok(()),
         };
         let slot = found.head.slot;
         if slot < self.from || slot > self.upto {

@@ -28,7 +28,7 @@ const VERSION: u16 = 1;
 
 /// The kinds of records.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Kind {
+pub(super) enum RecordKind {
     Accepted,
     Decided,
     DecidedHint,
@@ -36,7 +36,7 @@ pub(super) enum Kind {
     Pad,
 }
 
-impl Kind {
+impl RecordKind {
     pub(super) const fn code(self) -> u8 {
         match self {
             Self::Accepted => 1,
@@ -61,8 +61,8 @@ impl Kind {
 
 /// A record's header.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) struct Head {
-    pub(super) kind: Kind,
+pub(super) struct RecordHeader {
+    pub(super) kind: RecordKind,
     pub(super) lsn: Lsn,
     pub(super) len: u32,
     pub(super) chain: u32,
@@ -74,9 +74,9 @@ pub(super) struct Head {
     pub(super) slot: Slot,
 }
 
-impl Head {
+impl RecordHeader {
     /// A header without a slot or a position, which are filled in later.
-    pub(super) const fn of(kind: Kind) -> Self {
+    pub(super) const fn of(kind: RecordKind) -> Self {
         Self {
             kind,
             lsn: Lsn::new(0),
@@ -150,7 +150,7 @@ impl Head {
         if version != VERSION {
             return Err(Problem::Version { found: version });
         }
-        let kind = Kind::from_code(kind).ok_or(Problem::Kind { found: kind })?;
+        let kind = RecordKind::from_code(kind).ok_or(Problem::Kind { found: kind })?;
         check_field("the flags byte", 0, flags.into())?;
         Ok(Self {
             kind,
@@ -178,14 +178,19 @@ fn head_crc(seed: u32, bytes: &[u8; HEAD_BYTES]) -> u32 {
 
 /// A record that passed its checks.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Found<'a> {
-    pub(super) head: Head,
+pub(super) struct CheckedRecord<'a> {
+    pub(super) head: RecordHeader,
     pub(super) payload: &'a [u8],
 }
 
 /// Reads the header at `offset` of `bytes`, a segment or a piece of one that begins at position
 /// `first`. Checks everything but the chained checksum.
-pub(super) fn head_at(bytes: &[u8], offset: usize, first: Lsn, seed: u32) -> Result<Head, Problem> {
+pub(super) fn head_at(
+    bytes: &[u8],
+    offset: usize,
+    first: Lsn,
+    seed: u32,
+) -> Result<RecordHeader, Problem> {
     let room = bytes.len().saturating_sub(offset);
     let head = bytes
         .get(offset..)
@@ -194,7 +199,7 @@ pub(super) fn head_at(bytes: &[u8], offset: usize, first: Lsn, seed: u32) -> Res
             len: u64_of(HEAD_BYTES),
             room: u64_of(room),
         })?;
-    let head = Head::decode(head, seed)?;
+    let head = RecordHeader::decode(head, seed)?;
     let expected = Lsn::new(first.get() + u64_of(offset));
     if head.lsn != expected {
         return Err(Problem::Misplaced {
@@ -212,7 +217,7 @@ pub(super) fn record_at(
     first: Lsn,
     seed: u32,
     before: u32,
-) -> Result<Found<'_>, Problem> {
+) -> Result<CheckedRecord<'_>, Problem> {
     let head = head_at(bytes, offset, first, seed)?;
     let payload = bytes
         .get(offset + HEAD_BYTES..offset.saturating_add(head.record_bytes()))
@@ -228,7 +233,7 @@ pub(super) fn record_at(
         });
     }
     let payload = payload.get(..usize_of(head.len)).unwrap_or_default();
-    Ok(Found { head, payload })
+    Ok(CheckedRecord { head, payload })
 }
 
 #[cfg(test)]

@@ -1,11 +1,11 @@
 //! Reads the log at a start, and decides which parts of it the server may rely on.
 
-use self::group::{Broken, Segment, Start, Whole};
+use self::group::{Broken, GroupStart, IntactGroup, Segment};
 use self::winners::Winners;
 use super::bytes::{crc_over, is_zero, part, round_up, u64_of, usize_of, written_end};
 use super::damage::{Damage, Problem};
-use super::index::{SlotIndex, Span};
-use super::record::Found;
+use super::index::{GroupExtent, SlotIndex};
+use super::record::CheckedRecord;
 use super::seal::End;
 use super::segment::SegmentHeader;
 use super::superblock::Superblock;
@@ -232,7 +232,7 @@ impl Recovery {
             if offset > 0 && is_zero(part(segment.bytes, offset, segment.bytes.len())) {
                 return Ok(());
             }
-            let start = Start {
+            let start = GroupStart {
                 at: offset,
                 records: offset,
                 chain: at.end.chain,
@@ -257,8 +257,8 @@ impl Recovery {
         &self,
         segment: &Segment<'_>,
         at: &Position,
-        start: Start,
-    ) -> Result<Result<Start, Broken>, Damage> {
+        start: GroupStart,
+    ) -> Result<Result<GroupStart, Broken>, Damage> {
         if start.at > 0 {
             return Ok(Ok(start));
         }
@@ -278,7 +278,7 @@ impl Recovery {
             },
             Some(_) | None => segment.damage(0, None, problem),
         })?;
-        Ok(Ok(Start {
+        Ok(Ok(GroupStart {
             records: SECTOR_BYTES,
             chain: crc_over(start.chain, &[sector]),
             ..start
@@ -288,7 +288,7 @@ impl Recovery {
     fn drop_group(
         &mut self,
         segment: &Segment<'_>,
-        start: Start,
+        start: GroupStart,
         broken: Broken,
     ) -> Result<(), Damage> {
         let damage = segment.damage(broken.at, None, broken.problem.clone());
@@ -311,8 +311,8 @@ impl Recovery {
         &mut self,
         segment: &Segment<'_>,
         at: &mut Position,
-        start: Start,
-        whole: Whole<'_>,
+        start: GroupStart,
+        whole: IntactGroup<'_>,
     ) -> Result<(), Damage> {
         let wrong_seal = |what| Err(segment.damage(start.at, None, Problem::Seal(what)));
         if whole.seal.number != at.groups + 1 {
@@ -330,7 +330,7 @@ impl Recovery {
             let place = damage(Problem::Missing);
             self.winners.see(found, place).map_err(damage)?;
         }
-        let span = Span {
+        let span = GroupExtent {
             segment: segment.number,
             offset: u64_of(start.records),
             first: segment.lsn(start.records),
@@ -349,7 +349,7 @@ impl Recovery {
     }
 
     /// The promise is durable before any record of its ballot is written (rule 3).
-    fn check_promise(&self, found: &Found<'_>) -> Result<(), Problem> {
+    fn check_promise(&self, found: &CheckedRecord<'_>) -> Result<(), Problem> {
         let promised = self.superblock.promised;
         if found.head.ballot > promised {
             return Err(Problem::PromiseLost {

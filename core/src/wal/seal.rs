@@ -18,7 +18,7 @@
 
 use super::bytes::{get_ballot, put_ballot, put_check, u32_of, u64_of, usize_of};
 use super::damage::Problem;
-use super::record::{Head, Kind};
+use super::record::{RecordHeader, RecordKind};
 use crate::hash::hash64;
 use crate::ids::{Ballot, Boot, Lsn, RecordNo, Slot};
 use alloc::vec::Vec;
@@ -30,19 +30,19 @@ const RUN_BYTES: usize = 8;
 
 /// A record, as a seal describes it.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) struct Sealed {
+pub(super) struct SealEntry {
     pub(super) back: u32,
     pub(super) len: u32,
-    pub(super) kind: Kind,
+    pub(super) kind: RecordKind,
     pub(super) chain: u32,
     pub(super) slot: Slot,
     pub(super) ballot: Ballot,
     pub(super) hash: u64,
 }
 
-impl Sealed {
+impl SealEntry {
     /// Describes a record. `payload` is without its padding.
-    pub(super) fn of(head: &Head, payload: &[u8]) -> Self {
+    pub(super) fn of(head: &RecordHeader, payload: &[u8]) -> Self {
         Self {
             back: head.back,
             len: head.len,
@@ -66,7 +66,7 @@ pub(super) struct ZeroRun {
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(super) struct Summary {
     pub(super) start: Lsn,
-    pub(super) records: Vec<Sealed>,
+    pub(super) records: Vec<SealEntry>,
     pub(super) zeros: Vec<ZeroRun>,
 }
 
@@ -77,7 +77,8 @@ impl Summary {
 
     /// The slots of the group's entries.
     pub(super) fn slots(&self) -> impl Iterator<Item = Slot> + '_ {
-        let entries = |record: &&Sealed| matches!(record.kind, Kind::Accepted | Kind::Decided);
+        let entries =
+            |record: &&SealEntry| matches!(record.kind, RecordKind::Accepted | RecordKind::Decided);
         self.records
             .iter()
             .filter(entries)
@@ -213,7 +214,7 @@ fn get_summary(
     records: usize,
     zeros: usize,
 ) -> Result<Summary, Problem> {
-    let records: Option<Vec<Sealed>> = (0..records).map(|_| get_sealed(from)).collect();
+    let records: Option<Vec<SealEntry>> = (0..records).map(|_| get_sealed(from)).collect();
     let zeros = (0..zeros).map(|_| ZeroRun {
         first: from.get_u32_le(),
         count: from.get_u32_le(),
@@ -225,11 +226,11 @@ fn get_summary(
     })
 }
 
-fn get_sealed(from: &mut &[u8]) -> Option<Sealed> {
+fn get_sealed(from: &mut &[u8]) -> Option<SealEntry> {
     let (back, len) = (from.get_u32_le(), from.get_u32_le());
-    let kind = Kind::from_code(from.get_u8());
+    let kind = RecordKind::from_code(from.get_u8());
     from.advance(3);
-    Some(Sealed {
+    Some(SealEntry {
         back,
         len,
         kind: kind?,

@@ -139,7 +139,7 @@ impl Contents {
             offset,
             problem,
         };
-        let head = Head::decode(bytes).map_err(damage)?;
+        let head = PieceHeader::decode(bytes).map_err(damage)?;
         head.expect("the chunk's number", index).map_err(damage)?;
         let payload = bytes.get(PIECE_HEAD_BYTES..).unwrap_or_default();
         head.check(self.seed, payload).map_err(damage)?;
@@ -149,14 +149,14 @@ impl Contents {
 
 /// The head of a piece.
 #[derive(Clone, Copy, Debug)]
-struct Head {
+struct PieceHeader {
     crc: u32,
     kind: u32,
     number: u32,
     len: u32,
 }
 
-impl Head {
+impl PieceHeader {
     fn of(kind: u32, number: u32, seed: u32, payload: &[u8]) -> Self {
         let head = Self {
             crc: 0,
@@ -260,7 +260,7 @@ impl Encoder {
             payload.len() <= CHUNK_BYTES_MAX,
             "a chunk is not longer than a reader believes"
         );
-        let head = Head::of(CHUNK, self.next_chunk(), self.seed, payload);
+        let head = PieceHeader::of(CHUNK, self.next_chunk(), self.seed, payload);
         let bytes = PIECE_HEAD_BYTES + payload.len();
         self.places.push(FileRange {
             offset: self.at,
@@ -275,7 +275,7 @@ impl Encoder {
         let mut payload = Vec::with_capacity(DONE_BYTES);
         payload.put_u64_le(hash);
         payload.put_u64_le(self.at + u64_of(END_BYTES));
-        let head = Head::of(DONE, self.next_chunk(), self.seed, &payload);
+        let head = PieceHeader::of(DONE, self.next_chunk(), self.seed, &payload);
         let mut bytes = Vec::from(head.encode());
         bytes.extend_from_slice(&payload);
         let contents = Contents {
@@ -312,7 +312,7 @@ pub fn chunks_at_end(
         offset,
         problem,
     };
-    let head = Head::decode(end).map_err(damage)?;
+    let head = PieceHeader::decode(end).map_err(damage)?;
     if head.kind != DONE {
         return Err(damage(SnapshotProblem::Piece { found: head.kind }));
     }
@@ -346,10 +346,10 @@ const fn check_field(what: &'static str, expected: u64, found: u64) -> Result<()
 }
 
 #[derive(Clone, Copy, Debug)]
-enum State {
+enum ReadPhase {
     Header,
     Head,
-    Payload(Head),
+    Payload(PieceHeader),
     End,
 }
 
@@ -363,7 +363,7 @@ pub struct Reader {
     file_bytes: u64,
     at: u64,
     seed: u32,
-    state: State,
+    state: ReadPhase,
     places: Vec<FileRange>,
 }
 
@@ -376,24 +376,24 @@ impl Reader {
             file_bytes,
             at: 0,
             seed: 0,
-            state: State::Header,
+            state: ReadPhase::Header,
             places: Vec::new(),
         }
     }
 
     /// Whether the file was read to its end, and nothing follows.
     pub fn is_done(&self) -> bool {
-        matches!(self.state, State::End) && self.at == self.file_bytes
+        matches!(self.state, ReadPhase::End) && self.at == self.file_bytes
     }
 
     /// The number of bytes to pass to [`Self::take`] next, at most [`CHUNK_BYTES_MAX`].
     pub fn wants(&self) -> Result<usize, SnapshotDamage> {
         let room = self.file_bytes.saturating_sub(self.at);
         let wanted = match self.state {
-            State::Header => HEADER_BYTES,
-            State::Head => PIECE_HEAD_BYTES,
-            State::Payload(head) => usize_of(head.len),
-            State::End => {
+            ReadPhase::Header => HEADER_BYTES,
+            ReadPhase::Head => PIECE_HEAD_BYTES,
+            ReadPhase::Payload(head) => usize_of(head.len),
+            ReadPhase::End => {
                 return Err(self.damage(SnapshotProblem::Field {
                     what: "the length of the file",
                     expected: self.at,
@@ -414,12 +414,12 @@ impl Reader {
     /// Takes the bytes that it wanted. Returns a chunk's payload if they were one.
     pub fn take<'b>(&mut self, bytes: &'b [u8]) -> Result<Option<&'b [u8]>, SnapshotDamage> {
         let chunk = match self.state {
-            State::Header => self.header(bytes).map(|()| None),
-            State::Head => Head::decode(bytes)
+            ReadPhase::Header => self.header(bytes).map(|()| None),
+            ReadPhase::Head => PieceHeader::decode(bytes)
                 .and_then(|head| self.head(head))
                 .map(|()| None),
-            State::Payload(head) => self.payload(head, bytes),
-            State::End => Ok(None),
+            ReadPhase::Payload(head) => self.payload(head, bytes),
+            ReadPhase::End => Ok(None),
         };
         let chunk = chunk.map_err(|problem| self.damage(problem))?;
         self.at += u64_of(bytes.len());
@@ -441,8 +441,8 @@ impl Reader {
 
     fn damage(&self, problem: SnapshotProblem) -> SnapshotDamage {
         let into_piece = match self.state {
-            State::Payload(_) => PIECE_HEAD_BYTES,
-            State::Header | State::Head | State::End => 0,
+            ReadPhase::Payload(_) => PIECE_HEAD_BYTES,
+            ReadPhase::Header | ReadPhase::Head | ReadPhase::End => 0,
         };
         SnapshotDamage {
             id: self.id,
@@ -490,11 +490,11 @@ impl Reader {
             });
         }
         self.seed = found;
-        self.state = State::Head;
+        self.state = ReadPhase::Head;
         Ok(())
     }
 
-    fn head(&mut self, head: Head) -> Result<(), SnapshotProblem> {
+    fn head(&mut self, head: PieceHeader) -> Result<(), SnapshotProblem> {
         let next = u32_of(self.places.len());
         match head.kind {
             CHUNK => head.expect("the chunk's number", next)?,
@@ -504,13 +504,13 @@ impl Reader {
             }
             found => return Err(SnapshotProblem::Piece { found }),
         }
-        self.state = State::Payload(head);
+        self.state = ReadPhase::Payload(head);
         Ok(())
     }
 
     fn payload<'b>(
         &mut self,
-        head: Head,
+        head: PieceHeader,
         payload: &'b [u8],
     ) -> Result<Option<&'b [u8]>, SnapshotProblem> {
         head.check(self.seed, payload)?;
@@ -519,11 +519,11 @@ impl Reader {
                 offset: self.at - u64_of(PIECE_HEAD_BYTES),
                 bytes: PIECE_HEAD_BYTES + payload.len(),
             });
-            self.state = State::Head;
+            self.state = ReadPhase::Head;
             return Ok(Some(payload));
         }
         end_is(self.id, self.at + u64_of(payload.len()), payload)?;
-        self.state = State::End;
+        self.state = ReadPhase::End;
         Ok(None)
     }
 }

@@ -1,9 +1,9 @@
 //! Gathers records into groups. One sync makes a group durable.
 
 use super::bytes::{crc_over, is_zero, part, round_up, u32_of, u64_of, usize_of};
-use super::index::{SlotIndex, Span};
-use super::record::{HEAD_BYTES, Head, Kind, record_bytes};
-use super::seal::{End, Seal, Sealed, Summary, ZeroRun, payload_bytes_max};
+use super::index::{GroupExtent, SlotIndex};
+use super::record::{HEAD_BYTES, RecordHeader, RecordKind, record_bytes};
+use super::seal::{End, Seal, SealEntry, Summary, ZeroRun, payload_bytes_max};
 use super::segment::{FILLER, SegmentHeader};
 use super::{ATOM_BYTES, Identity, SECTOR_BYTES, Sizes};
 use crate::ids::{Boot, Epoch, Lsn, RecordNo, SegmentNo, Slot};
@@ -106,14 +106,13 @@ impl Position {
 pub struct Writer {
     identity: Identity,
     boot: Boot,
-    epoch: Epoch,
     sizes: Sizes,
     at: Position,
     through: RecordNo,
     /// The gathered records. Their headers are still empty, and the first sector is reserved for a
     /// segment header.
     gathered: BytesMut,
-    heads: Vec<Head>,
+    heads: Vec<RecordHeader>,
     index: SlotIndex,
     /// Whether the last group opened its segment. That group may not be synced.
     opened: bool,
@@ -130,7 +129,6 @@ impl Writer {
         Self {
             identity,
             boot,
-            epoch: Epoch::new(1),
             sizes,
             at,
             through: RecordNo::default(),
@@ -143,7 +141,7 @@ impl Writer {
 
     /// Adds a record. `number` is one more than that of the previous record in this boot.
     pub fn append(&mut self, number: RecordNo, record: &Record) -> Result<(), AppendError> {
-        let (head, payload) = self.head_of(record);
+        let (head, payload) = Self::head_of(record);
         let bytes = self.gathered.len() - SECTOR_BYTES + record_bytes(payload.len());
         if !self.fits(bytes, self.heads.len() + 1) {
             return Err(if self.heads.is_empty() {
@@ -234,11 +232,11 @@ impl Writer {
         self.at.offset > 0 && u64_of(group) > self.room()
     }
 
-    fn head_of<'r>(&self, record: &'r Record) -> (Head, &'r [u8]) {
-        let head = |kind, slot: &Slot| Head {
-            epoch: self.epoch,
+    fn head_of(record: &Record) -> (RecordHeader, &[u8]) {
+        let head = |kind, slot: &Slot| RecordHeader {
+            epoch: Epoch::new(1),
             slot: *slot,
-            ..Head::of(kind)
+            ..RecordHeader::of(kind)
         };
         match record {
             Record::Accepted {
@@ -247,26 +245,26 @@ impl Writer {
                 slot,
                 entry,
             } => {
-                let head = Head {
+                let head = RecordHeader {
                     epoch: ballot.epoch,
                     ballot: *ballot,
                     base: *base,
-                    ..head(Kind::Accepted, slot)
+                    ..head(RecordKind::Accepted, slot)
                 };
                 (head, entry.bytes())
             }
-            Record::Decided { slot, entry } => (head(Kind::Decided, slot), entry.bytes()),
-            Record::DecidedHint { upto } => (head(Kind::DecidedHint, upto), &[]),
+            Record::Decided { slot, entry } => (head(RecordKind::Decided, slot), entry.bytes()),
+            Record::DecidedHint { upto } => (head(RecordKind::DecidedHint, upto), &[]),
         }
     }
 
     /// Adds a record. Its header is filled in when its position is known.
-    fn push(&mut self, head: Head, payload: &[u8]) {
+    fn push(&mut self, head: RecordHeader, payload: &[u8]) {
         let start = self.gathered.len();
         self.gathered.put_bytes(0, HEAD_BYTES);
         self.gathered.put_slice(payload);
         self.gathered.resize(start + record_bytes(payload.len()), 0);
-        self.heads.push(Head {
+        self.heads.push(RecordHeader {
             len: u32_of(payload.len()),
             ..head
         });
@@ -313,7 +311,7 @@ impl Writer {
         };
         let header = if opens { u64_of(SECTOR_BYTES) } else { 0 };
         let group = self.seal_group(&mut bytes, heads, opens, chain);
-        let span = Span {
+        let span = GroupExtent {
             segment: group.segment,
             offset: group.offset + header,
             first: Lsn::new(self.at.first.get() + group.offset + header),
@@ -342,7 +340,7 @@ impl Writer {
     fn seal_group(
         &mut self,
         bytes: &mut BytesMut,
-        heads: Vec<Head>,
+        heads: Vec<RecordHeader>,
         opens: bool,
         chain: u32,
     ) -> Group {
@@ -370,7 +368,7 @@ impl Writer {
             before_end: self.at.end,
         };
         placing.pad(bytes, &seal);
-        placing.add(bytes, Head::of(Kind::Seal), &seal.encode());
+        placing.add(bytes, RecordHeader::of(RecordKind::Seal), &seal.encode());
         let offset = self.at.offset;
         self.at.offset += u64_of(bytes.len());
         assert!(
@@ -398,13 +396,13 @@ struct Placing {
     start: Lsn,
     at: usize,
     chain: u32,
-    sealed: Vec<Sealed>,
+    sealed: Vec<SealEntry>,
 }
 
 impl Placing {
     /// Fills in the header of a record whose payload is already in place.
-    fn place(&mut self, bytes: &mut BytesMut, head: Head) {
-        let mut head = Head {
+    fn place(&mut self, bytes: &mut BytesMut, head: RecordHeader) {
+        let mut head = RecordHeader {
             lsn: Lsn::new(self.start.get() + u64_of(self.at)),
             back: u32_of(self.at),
             ..head
@@ -415,21 +413,21 @@ impl Placing {
         let (header, payload) = halves.expect("a gathered record lies in the group's bytes");
         head.chain = head.chain_after(self.chain, payload);
         *header = head.encode(self.seed);
-        if !matches!(head.kind, Kind::Seal | Kind::Pad) {
+        if !matches!(head.kind, RecordKind::Seal | RecordKind::Pad) {
             let payload = part(payload, 0, usize_of(head.len));
-            self.sealed.push(Sealed::of(&head, payload));
+            self.sealed.push(SealEntry::of(&head, payload));
         }
         self.chain = head.chain;
         self.at = end;
     }
 
     /// Appends a record.
-    fn add(&mut self, bytes: &mut BytesMut, head: Head, payload: &[u8]) {
+    fn add(&mut self, bytes: &mut BytesMut, head: RecordHeader, payload: &[u8]) {
         bytes.put_bytes(0, HEAD_BYTES);
         bytes.put_slice(payload);
         bytes.resize(self.at + record_bytes(payload.len()), 0);
         let len = u32_of(payload.len());
-        self.place(bytes, Head { len, ..head });
+        self.place(bytes, RecordHeader { len, ..head });
     }
 
     /// Adds a pad, so that the seal ends at the end of a sector.
@@ -445,7 +443,11 @@ impl Placing {
         } else {
             gap
         };
-        self.add(bytes, Head::of(Kind::Pad), &vec![FILLER; gap - HEAD_BYTES]);
+        self.add(
+            bytes,
+            RecordHeader::of(RecordKind::Pad),
+            &vec![FILLER; gap - HEAD_BYTES],
+        );
     }
 }
 

@@ -201,7 +201,7 @@ pub fn encode(header: &Header, body: &Body) -> Encoded {
 /// Encodes one message. Its entries are shared instead of copied. Panics like [`encode`].
 pub fn encode_message(header: &Header, message: &Message) -> Encoded {
     let mut parts = form::Sending::default();
-    let head = form::Head::of(message, &mut parts);
+    let head = form::MessageHead::of(message, &mut parts);
     seal(header, KIND_MESSAGE, &head, parts.0)
 }
 
@@ -238,8 +238,8 @@ pub fn parse(frame: &Bytes) -> Result<Frame, FrameError> {
         KIND_REFUSED => Body::Refused(whole_head(head)?),
         KIND_FOUNDING => Body::Founding(whole_head(head)?),
         KIND_MESSAGE => {
-            let (head, rest) = take_head::<form::Head>(head)?;
-            let mut parts = form::Parts::new(frame, frame.len() - rest.len());
+            let (head, rest) = take_head::<form::MessageHead>(head)?;
+            let mut parts = form::FrameReader::new(frame, frame.len() - rest.len());
             let message = head.message(&mut parts)?;
             parts.finish()?;
             Body::Message(message)

@@ -1,7 +1,7 @@
 //! Takes over what a resumed session has.
 
 use super::super::{Client, belief};
-use super::Hold;
+use super::OwnGrant;
 use crate::node::input::Token;
 use crate::query::SessionContents;
 use crate::time::HostTime;
@@ -24,10 +24,10 @@ impl Client {
             // A grant that ends before its session was revoked. Keep-alives do not extend it.
             let ends_early = grant.remaining_ms.filter(|left| *left < of.remaining_ms);
             let end = ends_early.map(|left| belief::until(sent, Duration::from_millis(left)));
-            let hold = Hold {
+            let hold = OwnGrant {
                 last: self.last_of(grant.fence).or(end),
                 entries: usize::try_from(grant.entered).unwrap_or(usize::MAX),
-                ..Hold::of(grant, *token)
+                ..OwnGrant::of(grant, *token)
             };
             self.holds.insert(grant.fence, hold);
         }

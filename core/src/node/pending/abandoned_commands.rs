@@ -5,13 +5,13 @@
 //! refused as long as the commands of those that left are remembered. The numbers that the log
 //! tells apart bound how many there are.
 
-use super::Pending;
+use super::PendingCommands;
 use crate::replica::message::Refused;
 use crate::time::ClusterTime;
 use bytes::Bytes;
 use core::ops::RangeBounds;
 
-impl Pending {
+impl PendingCommands {
     /// Puts aside those of these commands that are not proposed again, without their bytes and requests.
     pub(super) fn put_aside(&mut self, numbers: impl RangeBounds<u64>) {
         let left = self

@@ -1,6 +1,6 @@
 //! The callers of this server that wait for a ticket.
 
-use super::Pending;
+use super::PendingCommands;
 use crate::config::Identity;
 use crate::ids::{Tag, TicketId, ZoneId};
 use crate::machine::command::Client;
@@ -30,7 +30,7 @@ pub(in crate::node) struct AbandonedTicket {
     pub(in crate::node) client: Client,
 }
 
-impl Pending {
+impl PendingCommands {
     /// All callers that wait for a ticket, with their identities.
     pub(in crate::node) fn callers(
         &self,

@@ -41,7 +41,7 @@ pub(in crate::node) const fn comes_back(client: Client, returns: bool) -> bool {
 
 /// A command that was proposed, or will be.
 #[derive(Debug)]
-pub(in crate::node) struct Waiting {
+pub(in crate::node) struct ProposedCommand {
     pub(in crate::node) caller: ReplyTo,
     pub(in crate::node) command: Bytes,
     /// The agreed time until which the command may take effect.
@@ -56,7 +56,7 @@ pub(in crate::node) struct Waiting {
     pub(super) refused: Option<Refused>,
 }
 
-impl Waiting {
+impl ProposedCommand {
     /// The proposal of the command, which has this number.
     pub(super) fn proposal(&self, number: u64) -> Proposal {
         Proposal {

@@ -34,14 +34,14 @@ fn changed(shared: &Shared, slot: u64, members_min: u8) -> Shared {
         .unwrap()
 }
 
-fn hear(peers: &mut Peers, ms: u64, peer: u64, mark: ConfigVersion, shared: &Shared) {
+fn hear(peers: &mut PeerReports, ms: u64, peer: u64, mark: ConfigVersion, shared: &Shared) {
     peers.hear(at(ms), NodeId::new(peer), mark, shared);
 }
 
 #[test]
 fn a_server_that_agrees_takes_clients() {
     let shared = changed(&genesis(), 5, 0);
-    let mut peers = Peers::default();
+    let mut peers = PeerReports::default();
     assert_eq!(peers.refusal(at(0), &shared, QUORUM), None);
     hear(&mut peers, 0, 2, shared.mark(), &shared);
     hear(&mut peers, 0, 3, genesis().mark(), &shared);
@@ -52,7 +52,7 @@ fn a_server_that_agrees_takes_clients() {
 fn one_that_stays_behind_takes_none_until_it_has_learned() {
     let (old, new) = (genesis(), changed(&genesis(), 5, 0));
     let newer = new.mark();
-    let mut peers = Peers::default();
+    let mut peers = PeerReports::default();
     for ms in [0, 500, 999] {
         hear(&mut peers, ms, 2, newer, &old);
         assert_eq!(peers.refusal(at(ms), &old, QUORUM), None, "{ms}");
@@ -67,7 +67,7 @@ fn one_that_stays_behind_takes_none_until_it_has_learned() {
 fn of_two_histories_the_smaller_one_takes_no_clients() {
     let (ours, theirs) = (changed(&genesis(), 5, 0), changed(&genesis(), 5, 1));
     let other = theirs.mark();
-    let mut peers = Peers::default();
+    let mut peers = PeerReports::default();
     hear(&mut peers, 0, 2, other, &ours);
     let forked = Some(NotReady::Forked { other });
     assert_eq!(peers.refusal(at(0), &ours, QUORUM), forked);
@@ -79,7 +79,7 @@ fn of_two_histories_the_smaller_one_takes_no_clients() {
 #[test]
 fn the_policy_says_how_many_must_be_heard() {
     let shared = changed(&genesis(), 5, 3);
-    let mut peers = Peers::default();
+    let mut peers = PeerReports::default();
     let alone = |members| Some(NotReady::Alone { members, wanted: 3 });
     hear(&mut peers, 0, 2, shared.mark(), &shared);
     assert_eq!(peers.refusal(at(0), &shared, QUORUM), alone(2));
@@ -93,9 +93,9 @@ fn the_policy_says_how_many_must_be_heard() {
 
 #[test]
 fn who_drains_takes_no_clients() {
-    let mut peers = Peers {
+    let mut peers = PeerReports {
         draining: true,
-        ..Peers::default()
+        ..PeerReports::default()
     };
     let draining = Some(NotReady::Draining);
     assert_eq!(peers.refusal(at(0), &genesis(), QUORUM), draining);
@@ -110,7 +110,7 @@ fn who_drains_takes_no_clients() {
 #[test]
 fn one_that_says_something_newer_does_not_stop_a_quorum_that_agrees() {
     let (old, new) = (genesis(), changed(&genesis(), 5, 0));
-    let mut peers = Peers::default();
+    let mut peers = PeerReports::default();
     for ms in [0, 1000] {
         hear(&mut peers, ms, 2, new.mark(), &old);
         hear(&mut peers, ms, 3, old.mark(), &old);

@@ -8,7 +8,7 @@ fn at(ms: u64) -> HostTime {
 
 /// Sends one query to the leader under `nonce`.
 fn send(reads: &mut Reads, nonce: u64, ms: u64) {
-    let asked = Asked {
+    let asked = PendingQuery {
         tag: Tag {
             conn: 1,
             request: nonce,

@@ -10,14 +10,14 @@ use alloc::collections::{BTreeSet, VecDeque};
 /// would spend more and more slots on copies and get slower yet, long after the cause is gone: a
 /// metastable failure (Bronson et al. 2021).
 #[derive(Clone, Debug, Default)]
-pub(in crate::replica) struct Queue {
+pub(in crate::replica) struct ProposalQueue {
     order: VecDeque<(NodeId, Proposal)>,
     /// The entries of `order`, as whole proposals, because a server's numbers start again after
     /// each restart.
     known: BTreeSet<(NodeId, Proposal)>,
 }
 
-impl Queue {
+impl ProposalQueue {
     pub(super) fn is_empty(&self) -> bool {
         self.order.is_empty()
     }

@@ -26,7 +26,7 @@ struct CurrentLeader {
 
 /// A leadership that ended early or never began.
 #[derive(Clone, Copy, Debug)]
-struct Failure {
+struct LeadershipBackoff {
     until: HostTime,
     wait: Duration,
 }
@@ -37,7 +37,7 @@ pub(in crate::replica) struct LeaderHistory {
     last: Option<CurrentLeader>,
     /// The successor that this server transfers its lead to, and the ballot that this server led.
     successor: Option<(NodeId, Ballot)>,
-    failures: BTreeMap<NodeId, Failure>,
+    failures: BTreeMap<NodeId, LeadershipBackoff>,
 }
 
 impl LeaderHistory {
@@ -92,7 +92,8 @@ impl LeaderHistory {
         let wait = remembered.map_or(BACKOFF, |failure| failure.wait * 2);
         let wait = wait.min(REIGN_BACKOFF_MAX);
         let until = now.plus(wait);
-        self.failures.insert(node, Failure { until, wait });
+        self.failures
+            .insert(node, LeadershipBackoff { until, wait });
     }
 
     /// Whether `node` failed lately and is therefore not preferred.

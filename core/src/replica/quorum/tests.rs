@@ -28,7 +28,7 @@ fn report(slot: u64, round: u64, text: &str) -> Report {
     }
 }
 
-fn whole(decided: u64, reports: Vec<Report>) -> Piece {
+fn whole(decided: u64, reports: Vec<Report>) -> PromisePart {
     piece(1, None, decided, reports)
 }
 
@@ -39,8 +39,8 @@ fn heard(round: u64, stamp: u64) -> TimeHeard {
     }
 }
 
-fn piece(first: u64, next: Option<u64>, decided: u64, reports: Vec<Report>) -> Piece {
-    Piece {
+fn piece(first: u64, next: Option<u64>, decided: u64, reports: Vec<Report>) -> PromisePart {
+    PromisePart {
         first: Slot::new(first),
         next: next.map(Slot::new),
         decided: Slot::new(decided),
@@ -50,11 +50,11 @@ fn piece(first: u64, next: Option<u64>, decided: u64, reports: Vec<Report>) -> P
     }
 }
 
-fn tally() -> Tally {
-    Tally::new(ballot(9), 2, Slot::new(1))
+fn tally() -> PromiseTally {
+    PromiseTally::new(ballot(9), 2, Slot::new(1))
 }
 
-fn closed(pieces: Vec<(u64, Piece)>) -> Option<PromiseQuorum> {
+fn closed(pieces: Vec<(u64, PromisePart)>) -> Option<PromiseQuorum> {
     let mut tally = tally();
     for (node, piece) in pieces {
         tally.count(NodeId::new(node), piece);
@@ -103,7 +103,7 @@ fn parts_cover_every_slot_whatever_was_decided_in_between() {
 fn what_is_missing_is_told_and_what_was_told_is_no_news() {
     let mut tally = tally();
     let voter = NodeId::new(2);
-    let missing = |tally: &Tally| tally.missing(voter).map(Slot::get);
+    let missing = |tally: &PromiseTally| tally.missing(voter).map(Slot::get);
     assert_eq!(missing(&tally), Some(1));
     assert!(
         !tally.count(voter, piece(4, Some(6), 0, vec![])),
@@ -170,11 +170,11 @@ fn agreed_time_begins_where_anybody_heard_it_last() {
 /// the time by which its clock was ahead.
 #[test]
 fn of_two_leaders_time_the_later_ballots_counts() {
-    let deposed = Piece {
+    let deposed = PromisePart {
         heard: heard(1, 900),
         ..whole(0, vec![])
     };
-    let later = Piece {
+    let later = PromisePart {
         heard: heard(2, 700),
         ..whole(0, vec![])
     };
@@ -188,7 +188,7 @@ fn of_two_leaders_time_the_later_ballots_counts() {
 fn what_a_deposed_leader_wrote_above_the_next_ones_start_is_void() {
     let two = |started: u64| {
         let deposed = whole(4, vec![report(5, 1, "alone"), report(6, 1, "alone too")]);
-        let later = Piece {
+        let later = PromisePart {
             started: Start {
                 ballot: ballot(2),
                 slot: Slot::new(started),
@@ -208,7 +208,7 @@ fn what_a_deposed_leader_wrote_above_the_next_ones_start_is_void() {
         ballot: ballot(10),
         slot: Slot::new(5),
     };
-    let decided = Piece {
+    let decided = PromisePart {
         started,
         ..whole(4, vec![report(5, 9, "decided")])
     };

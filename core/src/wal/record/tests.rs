@@ -4,9 +4,9 @@ use super::*;
 use crate::ids::SegmentNo;
 use crate::wal::testing::{ballot, hex, identity};
 
-fn head() -> Head {
-    Head {
-        kind: Kind::Accepted,
+fn head() -> RecordHeader {
+    RecordHeader {
+        kind: RecordKind::Accepted,
         lsn: Lsn::new(0x1000),
         len: 5,
         chain: 0,
@@ -19,9 +19,9 @@ fn head() -> Head {
     }
 }
 
-fn golden() -> Head {
+fn golden() -> RecordHeader {
     let head = head();
-    Head {
+    RecordHeader {
         chain: head.chain_after(0x1234_5678, b"hello\0\0\0"),
         ..head
     }
@@ -38,22 +38,28 @@ fn the_bytes_are_the_golden_ones() {
          0100000000000000010000000000000007000000000000000200000000000000\
          09000000000000000a00000000000000"
     );
-    assert_eq!(Head::decode(&bytes, seed), Ok(golden()));
+    assert_eq!(RecordHeader::decode(&bytes, seed), Ok(golden()));
 }
 
 #[test]
 fn the_codes_of_kinds_are_frozen() {
     let kinds = [
-        Kind::Accepted,
-        Kind::Decided,
-        Kind::DecidedHint,
-        Kind::Seal,
-        Kind::Pad,
+        RecordKind::Accepted,
+        RecordKind::Decided,
+        RecordKind::DecidedHint,
+        RecordKind::Seal,
+        RecordKind::Pad,
     ];
     for (code, kind) in (1..).zip(kinds) {
-        assert_eq!((kind.code(), Kind::from_code(code)), (code, Some(kind)));
+        assert_eq!(
+            (kind.code(), RecordKind::from_code(code)),
+            (code, Some(kind))
+        );
     }
-    assert_eq!((Kind::from_code(0), Kind::from_code(6)), (None, None));
+    assert_eq!(
+        (RecordKind::from_code(0), RecordKind::from_code(6)),
+        (None, None)
+    );
 }
 
 #[test]
@@ -107,7 +113,7 @@ fn what_a_later_version_wrote_is_named() {
         bytes[at] = value;
         let crc = head_crc(1, &bytes);
         bytes[..4].copy_from_slice(&crc.to_le_bytes());
-        assert_eq!(Head::decode(&bytes, 1), Err(problem));
+        assert_eq!(RecordHeader::decode(&bytes, 1), Err(problem));
         bytes[at] = before;
     }
 }

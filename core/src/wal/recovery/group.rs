@@ -4,8 +4,8 @@ use super::Verdict;
 use crate::ids::{Lsn, SegmentNo, Slot};
 use crate::wal::bytes::{is_zero, part, u64_of, written_end};
 use crate::wal::damage::{Damage, Problem, check_field};
-use crate::wal::record::{ALIGN, Found, HEAD_BYTES, Kind, head_at, record_at};
-use crate::wal::seal::{Seal, Sealed};
+use crate::wal::record::{ALIGN, CheckedRecord, HEAD_BYTES, RecordKind, head_at, record_at};
+use crate::wal::seal::{Seal, SealEntry};
 use crate::wal::{ATOM_BYTES, SECTOR_BYTES};
 use alloc::vec::Vec;
 
@@ -35,7 +35,7 @@ impl Segment<'_> {
 
 /// The beginning of a group, and the chained checksum before its first record.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Start {
+pub(super) struct GroupStart {
     /// The first byte of the group. That is the segment's header if the group opens the segment.
     pub(super) at: usize,
     /// The first byte of the group's first record.
@@ -45,8 +45,8 @@ pub(super) struct Start {
 
 /// A group whose checksums are all right.
 #[derive(Debug)]
-pub(super) struct Whole<'a> {
-    pub(super) records: Vec<(usize, Found<'a>)>,
+pub(super) struct IntactGroup<'a> {
+    pub(super) records: Vec<(usize, CheckedRecord<'a>)>,
     pub(super) seal: Seal,
     pub(super) end: usize,
     pub(super) chain: u32,
@@ -60,7 +60,10 @@ pub(super) struct Broken {
 }
 
 /// Reads a group's records up to their seal.
-pub(super) fn read<'a>(segment: &Segment<'a>, start: Start) -> Result<Whole<'a>, Broken> {
+pub(super) fn read<'a>(
+    segment: &Segment<'a>,
+    start: GroupStart,
+) -> Result<IntactGroup<'a>, Broken> {
     let mut records = Vec::new();
     let (mut at, mut chain) = (start.records, start.chain);
     loop {
@@ -71,12 +74,14 @@ pub(super) fn read<'a>(segment: &Segment<'a>, start: Start) -> Result<Whole<'a>,
         chain = found.head.chain;
         let end = at + found.head.record_bytes();
         match found.head.kind {
-            Kind::Accepted | Kind::Decided | Kind::DecidedHint => records.push((at, found)),
-            Kind::Pad => {}
-            Kind::Seal => {
+            RecordKind::Accepted | RecordKind::Decided | RecordKind::DecidedHint => {
+                records.push((at, found))
+            }
+            RecordKind::Pad => {}
+            RecordKind::Seal => {
                 let seal = Seal::decode(found.payload).map_err(broken)?;
                 fits(segment, start, &records, &seal, end).map_err(broken)?;
-                return Ok(Whole {
+                return Ok(IntactGroup {
                     records,
                     seal,
                     end,
@@ -88,7 +93,7 @@ pub(super) fn read<'a>(segment: &Segment<'a>, start: Start) -> Result<Whole<'a>,
     }
 }
 
-fn belongs(found: Found<'_>, back: usize) -> Result<Found<'_>, Problem> {
+fn belongs(found: CheckedRecord<'_>, back: usize) -> Result<CheckedRecord<'_>, Problem> {
     check_field("the replication group", 0, found.head.group.get().into())?;
     let what = "the way back to the group's start";
     check_field(what, u64_of(back), found.head.back.into())?;
@@ -98,8 +103,8 @@ fn belongs(found: Found<'_>, back: usize) -> Result<Found<'_>, Problem> {
 /// Whether `seal` belongs to the records that were read.
 fn fits(
     segment: &Segment<'_>,
-    start: Start,
-    records: &[(usize, Found<'_>)],
+    start: GroupStart,
+    records: &[(usize, CheckedRecord<'_>)],
     seal: &Seal,
     end: usize,
 ) -> Result<(), Problem> {
@@ -109,7 +114,8 @@ fn fits(
     if seal.group.start != segment.lsn(start.at) {
         return Err(Problem::Seal("it seals a group that begins elsewhere"));
     }
-    let sealed = |(_, found): &(usize, Found<'_>)| Sealed::of(&found.head, found.payload);
+    let sealed =
+        |(_, found): &(usize, CheckedRecord<'_>)| SealEntry::of(&found.head, found.payload);
     let read = records.iter().map(sealed);
     if !read.eq(seal.group.records.iter().copied()) {
         return Err(Problem::Seal("its list is not what stands before it"));
@@ -142,7 +148,7 @@ fn traces(segment: &Segment<'_>, start: usize, end: usize) -> Traces {
             continue;
         };
         traces.later |= head.group_start() > Some(group);
-        if head.kind != Kind::Seal {
+        if head.kind != RecordKind::Seal {
             continue;
         }
         let payload = at + HEAD_BYTES;
@@ -164,7 +170,7 @@ fn traces(segment: &Segment<'_>, start: usize, end: usize) -> Traces {
 /// damaged.
 pub(super) fn judge(
     segment: &Segment<'_>,
-    start: Start,
+    start: GroupStart,
     broken: Broken,
 ) -> Result<Verdict, Damage> {
     let bytes = segment.bytes;
@@ -193,7 +199,12 @@ pub(super) fn judge(
 /// The verdict on a last group without a readable seal. Records before `at` are whole, so zeros in
 /// them are valid. After `at`, an atom of zeros was not stored: a stored one has some content,
 /// unless a payload is all zero.
-fn unsealed(segment: &Segment<'_>, start: Start, at: usize, written: usize) -> Option<Verdict> {
+fn unsealed(
+    segment: &Segment<'_>,
+    start: GroupStart,
+    at: usize,
+    written: usize,
+) -> Option<Verdict> {
     let bytes = segment.bytes;
     if at >= written || is_zero(part(bytes, at, written)) {
         return Some(if at > start.records {

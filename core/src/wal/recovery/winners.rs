@@ -7,7 +7,7 @@ use crate::replica::record::{Recovered, RecoveredEntry};
 use crate::wal::bytes::u64_of;
 use crate::wal::damage::{Damage, Problem};
 use crate::wal::index::outranks;
-use crate::wal::record::{Found, Kind};
+use crate::wal::record::{CheckedRecord, RecordKind};
 use crate::wal::superblock::Superblock;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -46,19 +46,19 @@ impl Winners {
     }
 
     /// Adds a record. `place` is its position, in case its entry proves to be damaged.
-    pub(super) fn see(&mut self, found: &Found<'_>, place: Damage) -> Result<(), Problem> {
+    pub(super) fn see(&mut self, found: &CheckedRecord<'_>, place: Damage) -> Result<(), Problem> {
         match found.head.kind {
-            Kind::Accepted => self.offer(Some(found.head.ballot), found, place),
-            Kind::Decided => self.offer(None, found, place),
-            Kind::DecidedHint => self.decide(found.head.slot),
-            Kind::Seal | Kind::Pad => Ok(()),
+            RecordKind::Accepted => self.offer(Some(found.head.ballot), found, place),
+            RecordKind::Decided => self.offer(None, found, place),
+            RecordKind::DecidedHint => self.decide(found.head.slot),
+            RecordKind::Seal | RecordKind::Pad => Ok(()),
         }
     }
 
     fn offer(
         &mut self,
         ballot: Option<Ballot>,
-        found: &Found<'_>,
+        found: &CheckedRecord<'_>,
         place: Damage,
     ) -> Result<(), Problem> {
         let slot = found.head.slot;

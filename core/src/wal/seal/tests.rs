@@ -6,10 +6,10 @@ use crate::wal::testing::{ballot, hex};
 use alloc::vec;
 
 fn golden() -> Seal {
-    let sealed = |slot| Sealed {
+    let sealed = |slot| SealEntry {
         back: 0,
         len: 24,
-        kind: Kind::Accepted,
+        kind: RecordKind::Accepted,
         chain: 0xabcd,
         slot: Slot::new(slot),
         ballot: ballot(7),

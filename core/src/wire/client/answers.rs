@@ -5,7 +5,7 @@ use super::events::put_past;
 use super::fields::{Field, Fields, put_rows};
 use super::numbers as n;
 use super::registers::{RegisterError, Registers, bad_value};
-use super::server_connection::Open;
+use super::server_connection::OpenRequest;
 use super::session_contents::put_belongings;
 use super::views::{put_lock, put_standing, put_verdict};
 use super::{StreamError, cut, put_execute, put_fixed, put_flag, put_int, put_text};
@@ -180,8 +180,7 @@ fn name(number: u16) -> &'static str {
 }
 
 /// Writes the answer to an open request.
-pub(super) fn put_reply(out: &mut BytesMut, open: &Open, config: &Config, reply: &Reply) {
-    let (execute, is_stale) = (open.execute, open.is_stale);
+pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config, reply: &Reply) {
     open.to.begin(out);
     let end = match reply {
         Reply::Decided {
@@ -189,14 +188,14 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &Open, config: &Config, reply:
             token,
             slot,
             unheard: _,
-        } => put_decided(out, execute, (answer, *token, *slot), config),
+        } => put_decided(out, open.execute, (answer, *token, *slot), config),
         Reply::Resumed => {
             open.session.put(out, n::SESSION_ID);
             n::RESUME_SESSION
         }
         Reply::Lock { view, slot, stamp } => {
             put_lock(out, view);
-            put_seen(out, (*slot, *stamp), is_stale);
+            put_seen(out, *slot, *stamp, open.is_stale);
             n::QUERY
         }
         Reply::Verdict {
@@ -205,18 +204,18 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &Open, config: &Config, reply:
             stamp,
         } => {
             put_verdict(out, verdict);
-            put_seen(out, (*slot, *stamp), is_stale);
+            put_seen(out, *slot, *stamp, open.is_stale);
             n::VERIFY
         }
         Reply::Locks { page, slot, stamp } => {
             page.locks.iter().for_each(|lock| put_lock(out, lock));
             put_flag(out, n::MORE, page.more);
-            put_seen(out, (*slot, *stamp), is_stale);
+            put_seen(out, *slot, *stamp, open.is_stale);
             n::LIST
         }
         Reply::Position { place, slot, stamp } => {
             put_standing(out, place.as_ref());
-            put_seen(out, (*slot, *stamp), is_stale);
+            put_seen(out, *slot, *stamp, open.is_stale);
             n::PLACE
         }
         Reply::DryRun {
@@ -225,12 +224,12 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &Open, config: &Config, reply:
             stamp,
         } => {
             put_forecast(out, forecast);
-            put_seen(out, (*slot, *stamp), is_stale);
+            put_seen(out, *slot, *stamp, open.is_stale);
             n::EXPLAIN
         }
         Reply::Events { past, slot, stamp } => {
             put_past(out, past);
-            put_seen(out, (*slot, *stamp), is_stale);
+            put_seen(out, *slot, *stamp, open.is_stale);
             n::WATCH
         }
         Reply::Servers {
@@ -249,7 +248,7 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &Open, config: &Config, reply:
         Reply::Config { .. } | Reply::Sessions { .. } | Reply::Waiting { .. } => n::CONFIGURE,
         Reply::Failed(failure) => {
             put_code(out, codes::of_failure(failure), &failure.to_string());
-            failed(execute)
+            failed(open.execute)
         }
     };
     put_execute(out, end);
@@ -280,7 +279,7 @@ fn put_had(
 }
 
 /// Writes the slot and the time at which a read is true, and whether it may be outdated.
-fn put_seen(out: &mut BytesMut, (slot, stamp): (Slot, ClusterTime), is_stale: bool) {
+fn put_seen(out: &mut BytesMut, slot: Slot, stamp: ClusterTime, is_stale: bool) {
     put_flag(out, n::STALE, is_stale);
     put_int(out, n::LOG_INDEX, slot.get());
     put_int(out, n::AGREED_TIME_NS, stamp.as_nanos());

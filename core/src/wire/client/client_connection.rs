@@ -3,7 +3,7 @@
 use super::answers::decided;
 use super::events;
 use super::fields::{Field, Fields};
-use super::numbers::{self as n, Kind};
+use super::numbers::{self as n, CommandRole};
 use super::registers::{RegisterError, Registers, missing};
 use super::requests;
 use super::session_contents::Rows;
@@ -314,21 +314,21 @@ impl ClientConnection {
                 return Err(AnswerError::TooLong);
             }
             let number = command.number;
-            let kind = n::kind(number).unwrap_or(Kind::Reserved);
-            if kind != Kind::Reserved {
+            let kind = n::kind(number).unwrap_or(CommandRole::Reserved);
+            if kind != CommandRole::Reserved {
                 self.registers.set(command);
             } else if command.param == Param::Nothing {
                 // An answer of a later version, which this one cannot decode.
                 self.clear();
             }
             bytes.advance(len);
-            if kind == Kind::Row
+            if kind == CommandRole::Row
                 && let Err(bad) = self.row(number)
             {
                 self.wrong.get_or_insert((number, bad));
                 self.registers.clear_row();
             }
-            if matches!(kind, Kind::Execute | Kind::Answer) {
+            if matches!(kind, CommandRole::Execute | CommandRole::Answer) {
                 return self.end(number).map(Some);
             }
         }

@@ -8,7 +8,7 @@ use crate::machine::schema::schema;
 
 /// The role of a command.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Kind {
+pub enum CommandRole {
     /// Sets a register.
     Register,
     /// A client's request, and in most cases also the end of its answer.
@@ -26,12 +26,12 @@ macro_rules! commands {
         $($(#[$doc])* pub const $name: u16 = $number;)*
 
         /// Every command, with its number, name and kind.
-        pub const ALL: &[(u16, &str, Kind)] = &[$(($number, stringify!($name), Kind::$kind)),*];
+        pub const ALL: &[(u16, &str, CommandRole)] = &[$(($number, stringify!($name), CommandRole::$kind)),*];
 
         /// The role of the command with this number. `None` if this version does not know it.
-        pub const fn kind(number: u16) -> Option<Kind> {
+        pub const fn kind(number: u16) -> Option<CommandRole> {
             match number {
-                $($number => Some(Kind::$kind),)*
+                $($number => Some(CommandRole::$kind),)*
                 _ => None,
             }
         }

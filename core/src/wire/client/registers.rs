@@ -49,7 +49,7 @@ impl RegisterError {
 }
 
 #[derive(Clone, Debug)]
-enum Value {
+enum RegisterValue {
     Int(u64),
     Bytes16([u8; 16]),
     Bytes32([u8; 32]),
@@ -60,7 +60,7 @@ enum Value {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Registers {
     // A request sets about ten registers. A linear search is faster than a map for so few.
-    set: Vec<(u16, Value)>,
+    set: Vec<(u16, RegisterValue)>,
     /// The first problem of the request that is being built. The request must not be executed
     /// without the part that could not be read.
     bad: Option<RegisterError>,
@@ -72,13 +72,13 @@ impl Registers {
     /// Sets a register. A later value replaces an earlier one.
     pub(super) fn set(&mut self, command: Command<'_>) {
         let value = match command.param {
-            Param::Int(value) => Value::Int(value),
-            Param::Text(text) => Value::Text(Bytes::copy_from_slice(text)),
+            Param::Int(value) => RegisterValue::Int(value),
+            Param::Text(text) => RegisterValue::Text(Bytes::copy_from_slice(text)),
             Param::Fixed(bytes) => match (bytes.try_into(), bytes.try_into()) {
-                (Ok(bytes), _) => Value::Bytes16(bytes),
-                (_, Ok(bytes)) => Value::Bytes32(bytes),
+                (Ok(bytes), _) => RegisterValue::Bytes16(bytes),
+                (_, Ok(bytes)) => RegisterValue::Bytes32(bytes),
                 // 64 bytes: only one register has this length, and few requests set it.
-                (Err(_), Err(_)) => Value::Text(Bytes::copy_from_slice(bytes)),
+                (Err(_), Err(_)) => RegisterValue::Text(Bytes::copy_from_slice(bytes)),
             },
             Param::Nothing => return,
         };
@@ -124,41 +124,47 @@ impl Registers {
         self.parts.clear();
     }
 
-    fn value(&self, number: u16) -> Option<&Value> {
+    fn value(&self, number: u16) -> Option<&RegisterValue> {
         let found = self.set.iter().find(|(of, _)| *of == number);
         found.map(|(_, value)| value)
     }
 
     pub(super) fn int(&self, number: u16) -> Option<u64> {
         match self.value(number) {
-            Some(Value::Int(value)) => Some(*value),
+            Some(RegisterValue::Int(value)) => Some(*value),
             // The ttl may be in seconds.
             None if number == n::TTL_MS => {
                 let seconds = self.int(n::EXPIRE_SECONDS);
                 seconds.map(|seconds| seconds.saturating_mul(1000))
             }
-            Some(Value::Bytes16(_) | Value::Bytes32(_) | Value::Text(_)) | None => None,
+            Some(
+                RegisterValue::Bytes16(_) | RegisterValue::Bytes32(_) | RegisterValue::Text(_),
+            )
+            | None => None,
         }
     }
 
     pub(super) fn text(&self, number: u16) -> Option<Bytes> {
         match self.value(number) {
-            Some(Value::Text(text)) => Some(text.clone()),
-            Some(Value::Int(_) | Value::Bytes16(_) | Value::Bytes32(_)) | None => None,
+            Some(RegisterValue::Text(text)) => Some(text.clone()),
+            Some(RegisterValue::Int(_) | RegisterValue::Bytes16(_) | RegisterValue::Bytes32(_))
+            | None => None,
         }
     }
 
     pub(super) fn bytes16(&self, number: u16) -> Option<[u8; 16]> {
         match self.value(number) {
-            Some(Value::Bytes16(bytes)) => Some(*bytes),
-            Some(Value::Int(_) | Value::Text(_) | Value::Bytes32(_)) | None => None,
+            Some(RegisterValue::Bytes16(bytes)) => Some(*bytes),
+            Some(RegisterValue::Int(_) | RegisterValue::Text(_) | RegisterValue::Bytes32(_))
+            | None => None,
         }
     }
 
     pub(super) fn bytes32(&self, number: u16) -> Option<[u8; 32]> {
         match self.value(number) {
-            Some(Value::Bytes32(bytes)) => Some(*bytes),
-            Some(Value::Int(_) | Value::Text(_) | Value::Bytes16(_)) | None => None,
+            Some(RegisterValue::Bytes32(bytes)) => Some(*bytes),
+            Some(RegisterValue::Int(_) | RegisterValue::Text(_) | RegisterValue::Bytes16(_))
+            | None => None,
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::answers::{self, To};
 use super::fields::Field;
-use super::numbers::{self as n, Kind};
+use super::numbers::{self as n, CommandRole};
 use super::registers::{self, RegisterError, Registers};
 use super::requests;
 use super::{Command, Param, REQUESTS_MAX, SESSIONS_MAX, STREAMS_MAX, StreamError, lex};
@@ -28,7 +28,7 @@ pub struct Asked {
 
 /// What the connection remembers of a request until its last answer.
 #[derive(Debug)]
-pub(super) struct Open {
+pub(super) struct OpenRequest {
     pub(super) to: To,
     pub(super) execute: u16,
     pub(super) session: Option<SessionId>,
@@ -53,7 +53,7 @@ pub struct ServerConnection {
     is_known: bool,
     streams: Vec<Registers>,
     stream: u32,
-    open: BTreeMap<u64, Open>,
+    open: BTreeMap<u64, OpenRequest>,
     next: u64,
     proved: BTreeSet<SessionId>,
 }
@@ -239,12 +239,12 @@ impl ServerConnection {
         let what = "this version does not serve it";
         let unsupported = RegisterError::new(codes::UNSUPPORTED, number, what);
         match (n::kind(number), command.param) {
-            (Some(Kind::Reserved), Param::Nothing) => {
+            (Some(CommandRole::Reserved), Param::Nothing) => {
                 answers::put_bad(out, self.to(), number, unsupported);
                 self.registers().clear_claim();
             }
             // A claim must not be granted without a part that this version cannot read.
-            (Some(Kind::Reserved), _) => self.registers().spoil(unsupported),
+            (Some(CommandRole::Reserved), _) => self.registers().spoil(unsupported),
             (_, Param::Nothing) => self.execute(config, number, asked, out),
             (Some(_), _) => self.registers().set(command),
             (None, _) => {} // a register of a later version
@@ -310,7 +310,7 @@ impl ServerConnection {
         request.principal = self.principal;
         let (number, session) = (self.next, Field::get(self.registers(), n::SESSION_ID)?);
         self.next += 1;
-        let open = Open {
+        let open = OpenRequest {
             to,
             execute,
             session,

@@ -27,22 +27,22 @@ const PARTS_MAX: usize = PROPOSALS_MAX;
 /// The length of a part.
 type Len = u32;
 /// Of each entry its slot, its ballot, and its length.
-type ReportList = List<(Slot, Ballot, Len)>;
+type ReportList = BoundedVec<(Slot, Ballot, Len)>;
 /// Of each command its number, its trace id or 0, and its length.
-type ProposalList = List<(u64, TraceId, Len)>;
+type ProposalList = BoundedVec<(u64, TraceId, Len)>;
 
 /// Defines the head of each message, and both conversions. A row names the fields that the head has
 /// as they are. After `+` follows a list or raw bytes, with the type that stands for them in the
-/// head. The methods of [`Sending`] and [`Parts`] with the name of that field convert them.
+/// head. The methods of [`Sending`] and [`FrameReader`] with the name of that field convert them.
 macro_rules! heads {
     ($($variant:ident($($field:ident: $type:ty),*) $(+ $last:ident: $listed:ty)?;)*) => {
         /// The head of a message.
         #[derive(Serialize, Deserialize)]
-        pub(super) enum Head {
+        pub(super) enum MessageHead {
             $($variant($($type,)* $($listed)?),)*
         }
 
-        impl Head {
+        impl MessageHead {
             /// The head of `message`. Its raw bytes are added to `parts` without a copy.
             pub(super) fn of(message: &Message, parts: &mut Sending) -> Self {
                 match message {
@@ -53,7 +53,7 @@ macro_rules! heads {
             }
 
             /// Decodes the message. Its raw bytes are slices of the frame.
-            pub(super) fn message(self, parts: &mut Parts<'_>) -> Result<Message, FrameError> {
+            pub(super) fn message(self, parts: &mut FrameReader<'_>) -> Result<Message, FrameError> {
                 Ok(match self {
                     $(Self::$variant($($field,)* $($last)?) => {
                         Message::$variant { $($field,)* $($last: parts.$last($last)?)? }
@@ -75,15 +75,15 @@ heads! {
         ballot: Ballot, first: Slot, next: Option<Slot>, decided: Slot, heard: TimeHeard,
         started: Start
     ) + reports: ReportList;
-    Accept(ballot: Ballot, base: Slot, first: Slot, commit: Slot) + entries: List<Len>;
+    Accept(ballot: Ballot, base: Slot, first: Slot, commit: Slot) + entries: BoundedVec<Len>;
     Accepted(ballot: Ballot, upto: Slot);
     Nack(ballot: Ballot, promised: Ballot, want: Slot);
     CatchUp(from: Slot);
-    Decided(first: Slot, decided: Slot) + entries: List<Len>;
+    Decided(first: Slot, decided: Slot) + entries: BoundedVec<Len>;
     ReadIndex(nonce: u64);
     ReadAt(nonce: u64, slot: Slot, stamp: ClusterTime);
     Forward() + proposals: ProposalList;
-    Refuse(reason: Refused) + numbers: List<u64>;
+    Refuse(reason: Refused) + numbers: BoundedVec<u64>;
     SnapshotOffer(id: SnapshotId, chunks: u32);
     SnapshotGet(id: SnapshotId, index: u32);
     SnapshotChunk(id: SnapshotId, index: u32) + bytes: Len;
@@ -103,32 +103,32 @@ impl Sending {
         Len::try_from(bytes.len()).expect("a part is smaller than a frame")
     }
 
-    fn entries(&mut self, entries: &[Entry]) -> List<Len> {
-        List::of(entries.iter().map(|entry| self.bytes(entry.bytes())))
+    fn entries(&mut self, entries: &[Entry]) -> BoundedVec<Len> {
+        BoundedVec::of(entries.iter().map(|entry| self.bytes(entry.bytes())))
     }
 
     fn reports(&mut self, reports: &[Report]) -> ReportList {
         let report = |one: &Report| (one.slot, one.ballot, self.bytes(one.entry.bytes()));
-        List::of(reports.iter().map(report))
+        BoundedVec::of(reports.iter().map(report))
     }
 
     fn proposals(&mut self, proposals: &[Proposal]) -> ProposalList {
         let proposal = |one: &Proposal| (one.number, one.trace, self.bytes(&one.command));
-        List::of(proposals.iter().map(proposal))
+        BoundedVec::of(proposals.iter().map(proposal))
     }
 
-    fn numbers(&self, numbers: &[u64]) -> List<u64> {
-        List::of(numbers.iter().copied())
+    fn numbers(&self, numbers: &[u64]) -> BoundedVec<u64> {
+        BoundedVec::of(numbers.iter().copied())
     }
 }
 
 /// Takes the parts of a frame in order.
-pub(super) struct Parts<'a> {
+pub(super) struct FrameReader<'a> {
     frame: &'a Bytes,
     at: usize,
 }
 
-impl<'a> Parts<'a> {
+impl<'a> FrameReader<'a> {
     pub(super) const fn new(frame: &'a Bytes, at: usize) -> Self {
         Self { frame, at }
     }
@@ -149,7 +149,7 @@ impl<'a> Parts<'a> {
         Entry::parse(self.bytes(len)?).map_err(|error| FrameError::Entry { offset, error })
     }
 
-    fn entries(&mut self, list: List<Len>) -> Result<Vec<Entry>, FrameError> {
+    fn entries(&mut self, list: BoundedVec<Len>) -> Result<Vec<Entry>, FrameError> {
         list.0.into_iter().map(|len| self.entry(len)).collect()
     }
 
@@ -176,7 +176,7 @@ impl<'a> Parts<'a> {
         list.0.into_iter().map(proposal).collect()
     }
 
-    fn numbers(&self, list: List<u64>) -> Result<Vec<u64>, FrameError> {
+    fn numbers(&self, list: BoundedVec<u64>) -> Result<Vec<u64>, FrameError> {
         Ok(list.0)
     }
 
@@ -190,9 +190,9 @@ impl<'a> Parts<'a> {
 /// field states.
 #[derive(Serialize)]
 #[serde(transparent)]
-pub(super) struct List<T>(Vec<T>);
+pub(super) struct BoundedVec<T>(Vec<T>);
 
-impl<T> List<T> {
+impl<T> BoundedVec<T> {
     fn of(items: impl Iterator<Item = T>) -> Self {
         let list: Vec<T> = items.collect();
         assert!(
@@ -203,7 +203,7 @@ impl<T> List<T> {
     }
 }
 
-impl<'de, T: Deserialize<'de>> Deserialize<'de> for List<T> {
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for BoundedVec<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_seq(ListVisitor(PhantomData))
     }
@@ -212,13 +212,13 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for List<T> {
 struct ListVisitor<T>(PhantomData<T>);
 
 impl<'de, T: Deserialize<'de>> Visitor<'de> for ListVisitor<T> {
-    type Value = List<T>;
+    type Value = BoundedVec<T>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "a list of at most {PARTS_MAX}")
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<List<T>, A::Error> {
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<BoundedVec<T>, A::Error> {
         let said = items.size_hint().unwrap_or(0);
         if said > PARTS_MAX {
             return Err(A::Error::invalid_length(said, &self));
@@ -230,6 +230,6 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for ListVisitor<T> {
             }
             list.push(item);
         }
-        Ok(List(list))
+        Ok(BoundedVec(list))
     }
 }

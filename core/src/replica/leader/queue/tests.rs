@@ -18,19 +18,19 @@ fn proposal(number: u64, command: &'static [u8]) -> Proposal {
     }
 }
 
-fn push(queue: &mut Queue, from: u64, number: u64, command: &'static [u8]) -> bool {
+fn push(queue: &mut ProposalQueue, from: u64, number: u64, command: &'static [u8]) -> bool {
     let pushed = queue.push(node(from), proposal(number, command), MOST);
     pushed.is_ok()
 }
 
-fn waiting(queue: &Queue) -> Vec<(u64, Bytes)> {
+fn waiting(queue: &ProposalQueue) -> Vec<(u64, Bytes)> {
     let waiting = queue.clone().into_waiting();
     waiting.map(|(_, one)| (one.number, one.command)).collect()
 }
 
 #[test]
 fn a_copy_of_what_waits_is_not_queued() {
-    let mut queue = Queue::default();
+    let mut queue = ProposalQueue::default();
     assert!(push(&mut queue, 1, 7, b"a"));
     assert!(push(&mut queue, 1, 8, b"b"));
     assert!(push(&mut queue, 1, 7, b"a"));
@@ -40,7 +40,7 @@ fn a_copy_of_what_waits_is_not_queued() {
 
 #[test]
 fn the_same_number_of_another_server_or_start_is_another_command() {
-    let mut queue = Queue::default();
+    let mut queue = ProposalQueue::default();
     assert!(push(&mut queue, 1, 7, b"a"));
     assert!(push(&mut queue, 2, 7, b"a"));
     assert!(push(&mut queue, 1, 7, b"of the next start"));
@@ -49,7 +49,7 @@ fn the_same_number_of_another_server_or_start_is_another_command() {
 
 #[test]
 fn a_full_queue_refuses_what_is_new_and_not_what_waits() {
-    let mut queue = Queue::default();
+    let mut queue = ProposalQueue::default();
     for number in 1..=3 {
         assert!(push(&mut queue, 1, number, b"a"));
     }
@@ -60,7 +60,7 @@ fn a_full_queue_refuses_what_is_new_and_not_what_waits() {
 
 #[test]
 fn what_left_the_queue_may_come_again() {
-    let mut queue = Queue::default();
+    let mut queue = ProposalQueue::default();
     assert!(push(&mut queue, 1, 7, b"a"));
     queue.pop();
     assert!(queue.is_empty());

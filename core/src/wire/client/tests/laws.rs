@@ -398,11 +398,13 @@ fn every_command_has_its_class_and_no_number_is_used_twice() {
     for (number, name, kind) in numbers::ALL {
         let executes = number >> 12 == 7 || number >> 12 >= 12;
         match kind {
-            numbers::Kind::Register => assert!(!executes, "{name}"),
-            numbers::Kind::Execute | numbers::Kind::Answer | numbers::Kind::Row => {
+            numbers::CommandRole::Register => assert!(!executes, "{name}"),
+            numbers::CommandRole::Execute
+            | numbers::CommandRole::Answer
+            | numbers::CommandRole::Row => {
                 assert!(executes, "{name}");
             }
-            numbers::Kind::Reserved => {}
+            numbers::CommandRole::Reserved => {}
         }
     }
 }
