@@ -5,32 +5,31 @@ use super::input::Ask;
 use crate::ids::{SessionId, Tag, ZoneId};
 use crate::machine::answer::{Answer, Refusal};
 use crate::machine::command::Operation;
-use crate::replica::Effect;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
-type Whose = (ZoneId, SessionId);
+type SessionKey = (ZoneId, SessionId);
 
 /// Sessions that depend on a connection, with the connections that their clients have to this
 /// server.
 #[derive(Debug, Default)]
 pub(super) struct Attached {
-    sessions: BTreeMap<Whose, BTreeSet<u64>>,
-    conns: BTreeMap<u64, BTreeSet<Whose>>,
+    sessions: BTreeMap<SessionKey, BTreeSet<u64>>,
+    conns: BTreeMap<u64, BTreeSet<SessionKey>>,
     /// Sessions that lost their last connection to this server while there was no leader. The next
     /// leader is told once for each.
-    unsaid: BTreeSet<Whose>,
+    unsaid: BTreeSet<SessionKey>,
 }
 
 impl Attached {
-    fn add(&mut self, whose: Whose, conn: u64) {
+    fn add(&mut self, whose: SessionKey, conn: u64) {
         self.sessions.entry(whose).or_default().insert(conn);
         self.conns.entry(conn).or_default().insert(whose);
     }
 
     /// Removes a closed connection, and returns the sessions that have no other connection to this
     /// server.
-    fn closed(&mut self, conn: u64) -> Vec<Whose> {
+    fn closed(&mut self, conn: u64) -> Vec<SessionKey> {
         let mut left = self.conns.remove(&conn).unwrap_or_default();
         left.retain(|whose| {
             let others = self.sessions.get_mut(whose);
@@ -51,13 +50,9 @@ impl Attached {
         self.sessions.is_empty() && self.conns.is_empty()
     }
 
-    fn has(&self, whose: &Whose) -> bool {
-        self.sessions.contains_key(whose)
-    }
-
     /// Removes the sessions of a connection that have ended. A connection that carries the
     /// keep-alives of many clients, as over HTTP, may never close.
-    fn sweep(&mut self, conn: u64, is_over: impl Fn(&Whose) -> bool) {
+    fn sweep(&mut self, conn: u64, is_over: impl Fn(&SessionKey) -> bool) {
         let all = self.conns.get(&conn).into_iter().flatten();
         for whose in all.copied().filter(is_over).collect::<Vec<_>>() {
             self.forget(whose);
@@ -65,7 +60,7 @@ impl Attached {
     }
 
     /// Removes a session that ended, or that no longer depends on a connection.
-    fn forget(&mut self, whose: Whose) {
+    fn forget(&mut self, whose: SessionKey) {
         for conn in self.sessions.remove(&whose).unwrap_or_default() {
             if let Some(others) = self.conns.get_mut(&conn) {
                 others.remove(&whose);
@@ -94,7 +89,7 @@ impl Node {
         }
         if let Answer::Refused(Refusal::SessionGone | Refusal::SessionKilled) = answer {
             let machine = &self.machine;
-            let is_over = |(zone, session): &Whose| !machine.has_session(*zone, *session);
+            let is_over = |(zone, session): &SessionKey| !machine.has_session(*zone, *session);
             return self.attached.sweep(tag.conn, is_over);
         }
         let Some(session) = kept_alive(answer) else {
@@ -122,44 +117,39 @@ impl Node {
 
     /// Whether a session has a connection to this server.
     pub(super) fn is_attached(&self, zone: ZoneId, session: SessionId) -> bool {
-        self.attached.has(&(zone, session))
+        self.attached.sessions.contains_key(&(zone, session))
     }
 
     /// A connection closed. Sessions that have no other connection to this server now last only for
     /// their grace period.
-    pub(super) fn closed(&mut self, conn: u64, effects: &mut Vec<Effect>) {
+    pub(super) fn closed(&mut self, conn: u64) {
         for (zone, session) in self.attached.closed(conn) {
-            self.detach(zone, session, effects);
+            self.detach(zone, session);
         }
     }
 
     /// A leader is known again, and gets the list of connections that were lost meanwhile.
-    pub(super) fn detach_unsaid(&mut self, effects: &mut Vec<Effect>) {
-        for whose in core::mem::take(&mut self.attached.unsaid) {
-            if !self.attached.has(&whose) {
-                self.detach(whose.0, whose.1, effects);
+    pub(super) fn detach_unsaid(&mut self) {
+        for (zone, session) in core::mem::take(&mut self.attached.unsaid) {
+            if !self.is_attached(zone, session) {
+                self.detach(zone, session);
             }
         }
     }
 
     /// Reports a session whose connection closed before its keep-alive was applied.
-    pub(super) fn detach_if_gone(
-        &mut self,
-        zone: ZoneId,
-        answer: &Answer,
-        effects: &mut Vec<Effect>,
-    ) {
+    pub(super) fn detach_if_gone(&mut self, zone: ZoneId, answer: &Answer) {
         if let Some(session) = kept_alive(answer)
-            && !self.attached.has(&(zone, session))
+            && !self.is_attached(zone, session)
         {
-            self.detach(zone, session, effects);
+            self.detach(zone, session);
         }
     }
 
-    fn detach(&mut self, zone: ZoneId, session: SessionId, effects: &mut Vec<Effect>) {
+    fn detach(&mut self, zone: ZoneId, session: SessionId) {
         if self.machine.lives_connected(zone, session) {
             if self.replica.leader().is_some() {
-                self.order(zone, Operation::Detach { session }, effects);
+                self.order(zone, Operation::Detach { session });
             } else {
                 self.attached.unsaid.insert((zone, session));
             }

@@ -3,21 +3,20 @@
 
 use super::Node;
 use super::input::Query;
-use super::output::{Failure, Guessed, Output, Reply};
+use super::output::{Failure, Guessed, Reply};
 use super::rights::{leave_out, leave_out_others};
 use crate::config::{Identity, Reach};
 use crate::ids::{Boot, Slot, Tag, ZoneId};
 use crate::limits::{FORWARD_RETRY, REQUEST_PATIENCE};
 use crate::machine::command::Command;
 use crate::query::{self, DryRun};
-use crate::replica::Effect;
 use crate::time::{ClusterTime, HostTime};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 #[derive(Debug)]
-struct Asked {
+struct PendingQuery {
     tag: Tag,
     by: (Identity, ZoneId),
     query: Query,
@@ -27,7 +26,7 @@ struct Asked {
 /// Queries that share one request to the leader.
 #[derive(Debug)]
 struct Batch {
-    asked: Vec<Asked>,
+    asked: Vec<PendingQuery>,
     sent_at: HostTime,
     /// The leader's answer. The state at this slot or later answers the queries.
     at: Option<(Slot, ClusterTime)>,
@@ -39,7 +38,7 @@ pub(super) struct Reads {
     /// [`Boot::first_question`]), so that an answer to a batch of an earlier start never matches
     /// (etcd #21399).
     nonce: u64,
-    fresh: Vec<Asked>,
+    fresh: Vec<PendingQuery>,
     batches: BTreeMap<u64, Batch>,
     count: usize,
     /// How long to wait for the leader before this server asks again. It is twice the leader's last
@@ -65,7 +64,7 @@ impl Reads {
     pub(super) fn ask(&mut self, tag: Tag, by: (Identity, ZoneId), query: Query, born: HostTime) {
         self.count += 1;
         self.check_at = self.check_at.or(Some(born.plus(FORWARD_RETRY)));
-        self.fresh.push(Asked {
+        self.fresh.push(PendingQuery {
             tag,
             by,
             query,
@@ -134,7 +133,7 @@ impl Reads {
 }
 
 impl Node {
-    pub(super) fn flush_reads(&mut self, effects: &mut Vec<Effect>) {
+    pub(super) fn flush_reads(&mut self) {
         // Without a leader the queries wait, and go to the next leader at once.
         if self.reads.fresh.is_empty() || self.replica.leader().is_none() {
             return;
@@ -147,10 +146,10 @@ impl Node {
             at: None,
         };
         self.reads.batches.insert(self.reads.nonce, batch);
-        self.replica.read(self.reads.nonce, effects);
+        self.replica.read(self.reads.nonce, &mut self.effects);
     }
 
-    pub(super) fn answer_reads(&mut self, out: &mut Vec<Output>) {
+    pub(super) fn answer_reads(&mut self) {
         let applied = self.machine.applied();
         let is_ready = |batch: &Batch| batch.at.is_some_and(|(slot, _)| slot <= applied);
         let ready = self
@@ -160,9 +159,9 @@ impl Node {
         for (_, batch) in ready.collect::<Vec<_>>() {
             let (_, stamp) = batch.at.unwrap_or_default();
             let stamp = stamp.max(self.machine.stamp());
-            for Asked { tag, by, query, .. } in batch.asked {
+            for PendingQuery { tag, by, query, .. } in batch.asked {
                 self.reads.count -= 1;
-                self.reply_to(tag, (&by.0, by.1), &query, stamp, out);
+                self.reply_to(tag, (&by.0, by.1), &query, stamp);
             }
         }
     }
@@ -174,14 +173,13 @@ impl Node {
         by: (&Identity, ZoneId),
         query: &Query,
         stamp: ClusterTime,
-        out: &mut Vec<Output>,
     ) {
         let reply = self.look(by, query, stamp);
         if let (Query::Verify(verify), Reply::Failed(Failure::BadProof)) = (query, &reply) {
             let (key, fence) = (verify.key.clone(), verify.fence);
-            self.note_wrong(by.1, Guessed::Grant { key, fence }, out);
+            self.note_wrong(by.1, Guessed::Grant { key, fence });
         }
-        out.push(Output::Reply { tag, reply });
+        self.reply(tag, reply);
     }
 
     fn look(&self, by: (&Identity, ZoneId), query: &Query, stamp: ClusterTime) -> Reply {
@@ -264,7 +262,7 @@ impl Node {
         forecast
     }
 
-    pub(super) fn tick_reads(&mut self, effects: &mut Vec<Effect>, out: &mut Vec<Output>) {
+    pub(super) fn tick_reads(&mut self) {
         let now = self.now;
         if self.reads.wake_at().is_none_or(|at| now < at) {
             return;
@@ -275,10 +273,10 @@ impl Node {
             REQUEST_PATIENCE
         };
         for tag in self.reads.expired(now, patience) {
-            out.push(Output::failed(tag, Failure::NoQuorum));
+            self.fail(tag, Failure::NoQuorum);
         }
         self.reads.take_overdue(now);
-        self.flush_reads(effects);
+        self.flush_reads();
         self.reads.check_at = (self.reads.count > 0).then(|| now.plus(FORWARD_RETRY));
     }
 }

@@ -9,7 +9,7 @@
 
 use super::election::TRY;
 use super::message::Message;
-use super::quorum::{Piece, Tally};
+use super::quorum::{PromisePart, PromiseTally};
 use super::{Effect, Replica, Role};
 use crate::ids::{Ballot, NodeId, Slot};
 use crate::limits::{OPEN_SLOTS_MAX, PING_INTERVAL};
@@ -52,7 +52,7 @@ impl Polling {
 /// A candidate that gathers promises.
 #[derive(Clone, Debug)]
 pub(super) struct Preparing {
-    tally: Tally,
+    tally: PromiseTally,
     ballot: Ballot,
     /// When it last made progress: it stood, its own promise became durable, or a part of another
     /// promise arrived.
@@ -62,7 +62,7 @@ pub(super) struct Preparing {
     open_at: HostTime,
     /// When the prepare was sent. The promises confirm the time since then.
     sent: HostTime,
-    asked: BTreeMap<NodeId, Asked>,
+    asked: BTreeMap<NodeId, PrepareRetry>,
     /// While the next part of a promise may arrive, which is for twice the time that the last part
     /// took.
     goes_on_until: HostTime,
@@ -72,7 +72,7 @@ pub(super) struct Preparing {
 /// doubled after each try without an answer. On a slow link a part may wait behind repeated
 /// answers.
 #[derive(Clone, Copy, Debug)]
-struct Asked {
+struct PrepareRetry {
     first: HostTime,
     last: HostTime,
     pause: Duration,
@@ -113,12 +113,12 @@ impl Preparing {
     fn question(&mut self, voter: NodeId, has_promised: bool, now: HostTime) -> Option<Slot> {
         let missing = self.tally.missing(voter)?;
         let asked = match self.asked.get(&voter) {
-            None => Asked {
+            None => PrepareRetry {
                 first: now,
                 last: now,
                 pause: PING_INTERVAL,
             },
-            Some(asked) if now.since(asked.last) >= asked.pause => Asked {
+            Some(asked) if now.since(asked.last) >= asked.pause => PrepareRetry {
                 last: now,
                 pause: asked.pause * if has_promised { 2 } else { 1 },
                 ..*asked
@@ -135,7 +135,8 @@ impl Preparing {
         let took = self.asked.get(&voter).map(|asked| now.since(asked.first));
         let pause = PING_INTERVAL.max(took.unwrap_or_default() * 2);
         let (first, last) = (now, now);
-        self.asked.insert(voter, Asked { first, last, pause });
+        self.asked
+            .insert(voter, PrepareRetry { first, last, pause });
         self.goes_on_until = self.goes_on_until.max(now.plus(pause));
         Some(missing)
     }
@@ -249,7 +250,7 @@ impl Replica {
         let ballot = self.next_ballot();
         self.acceptor.promise(ballot, out);
         self.role = Role::Preparing(Preparing {
-            tally: Tally::new(ballot, self.config.quorum(), self.log.decided().next()),
+            tally: PromiseTally::new(ballot, self.config.quorum(), self.log.decided().next()),
             ballot,
             moved_at: self.now,
             open_at: self.now,
@@ -267,10 +268,7 @@ impl Replica {
             preparing.move_on(self.now);
         }
         self.ask_promises(out);
-        self.promise_oneself(out);
-    }
 
-    fn promise_oneself(&mut self, out: &mut Vec<Effect>) {
         let piece = self.promise_part(self.log.decided().next(), usize::MAX);
         self.on_promise(self.config.me(), self.acceptor.promised(), piece, out);
     }
@@ -280,10 +278,7 @@ impl Replica {
     /// come, the message also tells the voters to wait. Otherwise a voter behind a slow link or
     /// disk would stand itself, and the election would start again.
     pub(super) fn ask_promises(&mut self, out: &mut Vec<Effect>) {
-        let is_open = match &self.role {
-            Role::Preparing(preparing) => self.may_be_promised(preparing),
-            Role::Following | Role::Polling(_) | Role::Leading(_) => false,
-        };
+        let is_open = matches!(&self.role, Role::Preparing(own) if self.may_be_promised(own));
         let Role::Preparing(preparing) = &mut self.role else {
             return;
         };
@@ -308,7 +303,7 @@ impl Replica {
         &mut self,
         from: NodeId,
         ballot: Ballot,
-        piece: Piece,
+        piece: PromisePart,
         out: &mut Vec<Effect>,
     ) {
         let now = self.now;
@@ -348,15 +343,15 @@ impl Replica {
         out: &mut Vec<Effect>,
     ) {
         self.acceptor.see(promised);
-        let (own, is_refused) = match &self.role {
-            Role::Preparing(preparing) => (preparing.ballot, promised > preparing.ballot),
-            Role::Leading(leading) => (leading.ballot(), promised > leading.ballot()),
+        let own = match &self.role {
+            Role::Preparing(preparing) => preparing.ballot,
+            Role::Leading(leading) => leading.ballot(),
             Role::Following | Role::Polling(_) => return,
         };
         if ballot != own {
             return;
         }
-        if is_refused {
+        if promised > own {
             self.follow(out);
         } else if self.leads() {
             self.rewind(from, want, out);

@@ -39,7 +39,7 @@ mod pins;
 
 /// A durable snapshot of this server.
 #[derive(Clone, Copy, Debug)]
-struct Kept {
+struct DurableSnapshot {
     id: SnapshotId,
     chunks: u32,
 }
@@ -54,7 +54,7 @@ struct Offer {
 
 /// A snapshot that is being fetched.
 #[derive(Clone, Debug)]
-struct Incoming {
+struct SnapshotDownload {
     id: SnapshotId,
     chunks: u32,
     source: NodeId,
@@ -76,7 +76,7 @@ struct Incoming {
     instead: Option<Offer>,
 }
 
-impl Incoming {
+impl SnapshotDownload {
     const fn begin(Offer { from, id, chunks }: Offer, now: HostTime) -> Self {
         Self {
             id,
@@ -138,16 +138,6 @@ impl Incoming {
             .filter(|index| !self.held.contains_key(index))
             .collect()
     }
-
-    /// Takes the next consecutive chunks that have arrived.
-    fn ready(&mut self) -> Vec<(u32, Bytes)> {
-        let mut ready = Vec::new();
-        while let Some(bytes) = self.held.remove(&self.next) {
-            ready.push((self.next, bytes));
-            self.next += 1;
-        }
-        ready
-    }
 }
 
 /// A snapshot that this server asks its peers for although its own log is complete, because it
@@ -193,12 +183,12 @@ impl SnapshotRequest {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct SnapshotTransfer {
-    newest: Option<Kept>,
+    newest: Option<DurableSnapshot>,
     /// The snapshot before the newest one.
-    older: Option<Kept>,
+    older: Option<DurableSnapshot>,
     /// The snapshots that peers are fetching.
     pins: Pins,
-    incoming: Option<Incoming>,
+    incoming: Option<SnapshotDownload>,
     wish: Option<SnapshotRequest>,
     /// The last snapshot could not be used. Nothing is fetched before this time.
     rests_until: Option<HostTime>,
@@ -243,7 +233,7 @@ impl Replica {
             .newest
             .is_none_or(|newest| newest.id.slot < id.slot)
         {
-            transfer.older = transfer.newest.replace(Kept { id, chunks });
+            transfer.older = transfer.newest.replace(DurableSnapshot { id, chunks });
             transfer.pins.on_newer();
         }
         if let Some(wish) = transfer.wish.take_if(|wish| id.slot >= wish.from)
@@ -269,7 +259,7 @@ impl Replica {
     /// Takes the host's report that the disk no longer has this snapshot. It is no longer offered.
     pub fn on_snapshot_lost(&mut self, id: SnapshotId) {
         let transfer = &mut self.transfer;
-        let is_other = |kept: &Kept| kept.id != id;
+        let is_other = |kept: &DurableSnapshot| kept.id != id;
         transfer.pins.lose(id);
         transfer.older = transfer.older.filter(is_other);
         transfer.newest = transfer.newest.filter(is_other);
@@ -315,7 +305,7 @@ impl Replica {
     /// Offers the newest snapshot to `peer`, which asked for slots from `first` on that the log no
     /// longer has.
     pub fn offer_snapshot(&self, peer: NodeId, first: Slot, out: &mut Vec<Effect>) {
-        if let Some(Kept { id, chunks }) = self.transfer.newest
+        if let Some(DurableSnapshot { id, chunks }) = self.transfer.newest
             && id.slot >= first
         {
             out.push(Effect::send(peer, Message::SnapshotOffer { id, chunks }));
@@ -397,7 +387,7 @@ impl Replica {
             self.follow(out);
         }
         self.abandon(out);
-        self.transfer.incoming = Some(Incoming::begin(offer, self.now));
+        self.transfer.incoming = Some(SnapshotDownload::begin(offer, self.now));
         self.ask_chunks(out);
     }
 
@@ -410,7 +400,6 @@ impl Replica {
         bytes: Bytes,
         out: &mut Vec<Effect>,
     ) {
-        let now = self.now;
         let Some(incoming) = &mut self.transfer.incoming else {
             return;
         };
@@ -419,19 +408,16 @@ impl Replica {
             return;
         }
         incoming.held.insert(index, bytes);
-        let (chunks, ready) = (incoming.chunks, incoming.ready());
-        if !ready.is_empty() {
-            incoming.moved_at = now;
-            incoming.silent = 0;
-        }
-        for (index, bytes) in ready {
+        while let Some(bytes) = incoming.held.remove(&incoming.next) {
             out.push(Effect::Receive(FetchedChunk {
                 from,
                 id,
-                index,
-                chunks,
+                index: incoming.next,
+                chunks: incoming.chunks,
                 bytes,
             }));
+            incoming.next += 1;
+            (incoming.moved_at, incoming.silent) = (self.now, 0);
         }
         self.ask_chunks(out);
     }

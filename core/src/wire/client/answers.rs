@@ -5,11 +5,12 @@ use super::events::put_past;
 use super::fields::{Field, Fields, put_rows};
 use super::numbers as n;
 use super::registers::{RegisterError, Registers, bad_value};
+use super::server_connection::OpenRequest;
 use super::session_contents::put_belongings;
 use super::views::{put_lock, put_standing, put_verdict};
 use super::{StreamError, cut, put_execute, put_fixed, put_flag, put_int, put_text};
 use crate::config::{Config, Shared};
-use crate::ids::{Fence, NodeId, RequestId, SessionId, Slot, Version};
+use crate::ids::{Fence, NodeId, RequestId, Slot, Version};
 use crate::machine::answer::{Answer, Grant, Refusal};
 use crate::machine::schema::schema;
 use crate::node::output::Reply;
@@ -178,30 +179,23 @@ fn name(number: u16) -> &'static str {
     found.map_or("", |(_, name, _)| name)
 }
 
-/// Writes the answer to a request that the command `execute` made.
-pub(super) fn put_reply(
-    out: &mut BytesMut,
-    to: To,
-    execute: u16,
-    (session, is_stale): (Option<SessionId>, bool),
-    config: &Config,
-    reply: &Reply,
-) {
-    to.begin(out);
+/// Writes the answer to an open request.
+pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config, reply: &Reply) {
+    open.to.begin(out);
     let end = match reply {
         Reply::Decided {
             answer,
             token,
             slot,
             unheard: _,
-        } => put_decided(out, execute, (answer, *token, *slot), config),
+        } => put_decided(out, open.execute, (answer, *token, *slot), config),
         Reply::Resumed => {
-            session.put(out, n::SESSION_ID);
+            open.session.put(out, n::SESSION_ID);
             n::RESUME_SESSION
         }
         Reply::Lock { view, slot, stamp } => {
             put_lock(out, view);
-            put_seen(out, (*slot, *stamp), is_stale);
+            put_seen(out, *slot, *stamp, open.is_stale);
             n::QUERY
         }
         Reply::Verdict {
@@ -210,18 +204,18 @@ pub(super) fn put_reply(
             stamp,
         } => {
             put_verdict(out, verdict);
-            put_seen(out, (*slot, *stamp), is_stale);
+            put_seen(out, *slot, *stamp, open.is_stale);
             n::VERIFY
         }
         Reply::Locks { page, slot, stamp } => {
             page.locks.iter().for_each(|lock| put_lock(out, lock));
             put_flag(out, n::MORE, page.more);
-            put_seen(out, (*slot, *stamp), is_stale);
+            put_seen(out, *slot, *stamp, open.is_stale);
             n::LIST
         }
         Reply::Position { place, slot, stamp } => {
             put_standing(out, place.as_ref());
-            put_seen(out, (*slot, *stamp), is_stale);
+            put_seen(out, *slot, *stamp, open.is_stale);
             n::PLACE
         }
         Reply::DryRun {
@@ -230,12 +224,12 @@ pub(super) fn put_reply(
             stamp,
         } => {
             put_forecast(out, forecast);
-            put_seen(out, (*slot, *stamp), is_stale);
+            put_seen(out, *slot, *stamp, open.is_stale);
             n::EXPLAIN
         }
         Reply::Events { past, slot, stamp } => {
             put_past(out, past);
-            put_seen(out, (*slot, *stamp), is_stale);
+            put_seen(out, *slot, *stamp, open.is_stale);
             n::WATCH
         }
         Reply::Servers {
@@ -254,7 +248,7 @@ pub(super) fn put_reply(
         Reply::Config { .. } | Reply::Sessions { .. } | Reply::Waiting { .. } => n::CONFIGURE,
         Reply::Failed(failure) => {
             put_code(out, codes::of_failure(failure), &failure.to_string());
-            failed(execute)
+            failed(open.execute)
         }
     };
     put_execute(out, end);
@@ -285,7 +279,7 @@ fn put_had(
 }
 
 /// Writes the slot and the time at which a read is true, and whether it may be outdated.
-fn put_seen(out: &mut BytesMut, (slot, stamp): (Slot, ClusterTime), is_stale: bool) {
+fn put_seen(out: &mut BytesMut, slot: Slot, stamp: ClusterTime, is_stale: bool) {
     put_flag(out, n::STALE, is_stale);
     put_int(out, n::LOG_INDEX, slot.get());
     put_int(out, n::AGREED_TIME_NS, stamp.as_nanos());

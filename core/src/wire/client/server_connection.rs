@@ -2,7 +2,7 @@
 
 use super::answers::{self, To};
 use super::fields::Field;
-use super::numbers::{self as n, Kind};
+use super::numbers::{self as n, CommandRole};
 use super::registers::{self, RegisterError, Registers};
 use super::requests;
 use super::{Command, Param, REQUESTS_MAX, SESSIONS_MAX, STREAMS_MAX, StreamError, lex};
@@ -28,12 +28,12 @@ pub struct Asked {
 
 /// What the connection remembers of a request until its last answer.
 #[derive(Debug)]
-struct Open {
-    to: To,
-    execute: u16,
-    session: Option<SessionId>,
+pub(super) struct OpenRequest {
+    pub(super) to: To,
+    pub(super) execute: u16,
+    pub(super) session: Option<SessionId>,
     /// Whether the answer may come from this server alone, and be outdated.
-    is_stale: bool,
+    pub(super) is_stale: bool,
     /// Whether the answer may prove another session.
     may_prove: bool,
     /// The key that the tokens in the answer are bound to.
@@ -53,10 +53,9 @@ pub struct ServerConnection {
     is_known: bool,
     streams: Vec<Registers>,
     stream: u32,
-    open: BTreeMap<u64, Open>,
+    open: BTreeMap<u64, OpenRequest>,
     next: u64,
     proved: BTreeSet<SessionId>,
-    skipped: u64,
 }
 
 /// Whether the answer may give the connection the right to use another session.
@@ -121,7 +120,6 @@ impl ServerConnection {
             open: BTreeMap::new(),
             next: 1,
             proved: BTreeSet::new(),
-            skipped: 0,
         };
         answers::put_hello(out, edge.to(), config);
         edge
@@ -164,11 +162,10 @@ impl ServerConnection {
         let Some(open) = self.open.get(&number) else {
             return false;
         };
-        let (session, is_stale) = (open.session, open.is_stale);
+
         let bound = open.bound.and_then(|key| bound_to(&key, reply));
-        let (asked, said) = ((session, is_stale), bound.as_ref().unwrap_or(reply));
-        answers::put_reply(out, open.to, open.execute, asked, config, said);
-        self.learn_session(session, reply);
+        answers::put_reply(out, open, config, bound.as_ref().unwrap_or(reply));
+        self.learn_session(open.session, reply);
         // A server says these without looking at the API key.
         let is_silent = matches!(
             reply,
@@ -186,11 +183,6 @@ impl ServerConnection {
     /// The numbers of all requests that wait for their last answer.
     pub fn open(&self) -> impl Iterator<Item = u64> {
         self.open.keys().copied()
-    }
-
-    /// How many commands were skipped because this version does not know them.
-    pub const fn skipped(&self) -> u64 {
-        self.skipped
     }
 
     /// Lets the connection use a session that it opened, or whose secret it sent.
@@ -247,15 +239,15 @@ impl ServerConnection {
         let what = "this version does not serve it";
         let unsupported = RegisterError::new(codes::UNSUPPORTED, number, what);
         match (n::kind(number), command.param) {
-            (Some(Kind::Reserved), Param::Nothing) => {
+            (Some(CommandRole::Reserved), Param::Nothing) => {
                 answers::put_bad(out, self.to(), number, unsupported);
                 self.registers().clear_claim();
             }
             // A claim must not be granted without a part that this version cannot read.
-            (Some(Kind::Reserved), _) => self.registers().spoil(unsupported),
+            (Some(CommandRole::Reserved), _) => self.registers().spoil(unsupported),
             (_, Param::Nothing) => self.execute(config, number, asked, out),
             (Some(_), _) => self.registers().set(command),
-            (None, _) => self.skipped += 1,
+            (None, _) => {} // a register of a later version
         }
         Ok(())
     }
@@ -318,7 +310,7 @@ impl ServerConnection {
         request.principal = self.principal;
         let (number, session) = (self.next, Field::get(self.registers(), n::SESSION_ID)?);
         self.next += 1;
-        let open = Open {
+        let open = OpenRequest {
             to,
             execute,
             session,
