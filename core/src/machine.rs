@@ -272,6 +272,11 @@ const PLACE_BITS: u32 = 12;
 const SLOT_MAX: Slot = Slot::new(u64::MAX >> (PLACE_BITS + 1));
 const _: () = assert!(limits::ENTRY_COMMANDS_MAX <= 1 << PLACE_BITS);
 
+/// A length as a number of 64 bits.
+fn u64_of(len: usize) -> u64 {
+    u64::try_from(len).unwrap_or(u64::MAX)
+}
+
 impl Origin {
     /// The first position in the next slot, which is above all positions used so far.
     const fn after(slot: Slot) -> Self {

@@ -64,21 +64,9 @@ pub enum FormError {
     Impossible(&'static str),
 }
 
-/// The fields over which the hash of a configuration is computed.
-#[derive(Serialize)]
-struct Body<'a> {
-    epoch: Epoch,
-    members: &'a [Member],
-    zones: &'a BTreeMap<ZoneId, Zone>,
-    policy: &'a Policy,
-    since: Slot,
-    node_last: NodeId,
-    invites: &'a [Invite],
-    draining: &'a BTreeSet<NodeId>,
-}
-
+/// The fields over which the hash of a configuration is computed, as [`hashed_fields`] writes them.
 #[derive(Deserialize)]
-struct OwnedBody {
+struct HashedFields {
     epoch: Epoch,
     members: Vec<Member>,
     zones: Vec<(ZoneId, Zone)>,
@@ -93,7 +81,7 @@ type Whole<B, L, H> = (u8, ClusterId, u64, B, L, H);
 
 /// The bytes over which the hash of a configuration is computed.
 pub(super) fn body(shared: &Shared) -> Vec<u8> {
-    let mut body = bytes_of(&Body::of(shared));
+    let mut body = bytes_of(&hashed_fields(shared));
     let has_rights = shared.rights != Rights::default();
     if shared.holds_back() || has_rights {
         body.extend(bytes_of(&(&shared.closed, &shared.rates)));
@@ -104,19 +92,17 @@ pub(super) fn body(shared: &Shared) -> Vec<u8> {
     body
 }
 
-impl<'a> Body<'a> {
-    const fn of(shared: &'a Shared) -> Self {
-        Self {
-            epoch: shared.epoch,
-            members: shared.members.as_slice(),
-            zones: &shared.zones,
-            policy: &shared.policy,
-            since: shared.since,
-            node_last: shared.node_last,
-            invites: shared.invites.as_slice(),
-            draining: &shared.draining,
-        }
-    }
+fn hashed_fields(shared: &Shared) -> impl Serialize {
+    (
+        shared.epoch,
+        &shared.members,
+        &shared.zones,
+        &shared.policy,
+        shared.since,
+        shared.node_last,
+        &shared.invites,
+        &shared.draining,
+    )
 }
 
 pub(super) fn bytes_of(form: &impl Serialize) -> Vec<u8> {
@@ -145,11 +131,11 @@ impl Shared {
     /// Encodes the whole configuration with its history.
     pub fn encode(&self) -> Bytes {
         let version = self.version();
-        let whole: Whole<Body<'_>, &[Member], &VecDeque<AppliedChange>> = (
+        let whole: Whole<_, &[Member], &VecDeque<AppliedChange>> = (
             version,
             self.cluster,
             self.genesis,
-            Body::of(self),
+            hashed_fields(self),
             &self.leaving,
             &self.history,
         );
@@ -177,7 +163,7 @@ impl Shared {
         if !(VERSION_OPEN..=VERSION).contains(&found) {
             return Err(FormError::Version { found });
         }
-        type Owned = Whole<OwnedBody, Vec<Member>, VecDeque<AppliedChange>>;
+        type Owned = Whole<HashedFields, Vec<Member>, VecDeque<AppliedChange>>;
         let ((_, cluster, genesis, body, leaving, history), rest) = take::<Owned>(bytes)?;
         type HeldBack = (Vec<(ZoneId, Access)>, Vec<(ZoneId, NonZeroU32)>);
         let ((closed, rates), rest) = match found {

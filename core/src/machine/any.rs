@@ -14,7 +14,6 @@ use super::answer::Refusal;
 use super::command::Acquire;
 use super::history::What;
 use super::hold::Wanted;
-use super::holder_counts::PackedMode;
 use super::parts::{Part, Parts};
 use super::queue_key::QueueKey;
 use super::state::{Lock, QueueEntry, Ticket, TicketAction};
@@ -26,8 +25,8 @@ use core::mem::take;
 
 impl Ticket {
     fn want_any(&mut self, wants: bool) {
-        if let TicketAction::Take { any, .. } = &mut self.action {
-            *any = wants;
+        if let TicketAction::Take(options) = &mut self.action {
+            options.any = wants;
         }
     }
 }
@@ -45,14 +44,14 @@ impl Machine {
             return Ok(Cow::Borrowed(acquire));
         };
         let allowance = self.allowance(zone, user);
-        let kept_out = |parts: &Parts| {
-            let tainted = self.is_kept_out(zone, parts, &acquire.tolerates);
-            tainted.or_else(|| allowance.as_ref()?.refusal(parts, 1))
+        let check = |parts: &Parts| {
+            self.check_taints(zone, parts, &acquire.tolerates)?;
+            allowance.as_ref().map_or(Ok(()), |of| of.check(parts, 1))
         };
         let mut choice = acquire.clone();
-        if let Some(refusal) = kept_out(&acquire.parts) {
+        if let Err(refusal) = check(&acquire.parts) {
             let one = |part: &Part| Parts::one(part.key.clone(), part.mode);
-            let is_open = |part: &&Part| kept_out(&one(part)).is_none();
+            let is_open = |part: &&Part| check(&one(part)).is_ok();
             let open = acquire.parts.iter().filter(is_open).cloned();
             choice.parts = Parts::new(open.collect()).map_err(|_| refusal)?;
             // The index of the first lock to try counts all locks that the client named.
@@ -77,14 +76,7 @@ impl Machine {
         let parts: Vec<(&Part, &Option<Ref<Lock>>)> = acquire.parts.iter().zip(found).collect();
         let mut round = parts.iter().cycle().skip(from % count).take(count);
         let free = round.find(|(part, lock)| {
-            lock.is_none_or(|lock| {
-                let wanted = Wanted {
-                    lock,
-                    packed_mode: PackedMode::of(part.mode),
-                    old: None,
-                };
-                self.is_first(queue_key, wanted)
-            })
+            lock.is_none_or(|lock| self.is_first(queue_key, Wanted::new(lock, part.mode)))
         });
         free.map(|(part, _)| Parts::one(part.key.clone(), part.mode))
     }
@@ -94,13 +86,11 @@ impl Machine {
         let ticket = self.tickets.at(at);
         if ticket.wants_any() {
             let queue_key = ticket.queue_key();
-            let mut wanted = self.wanted_by(ticket);
-            let Some(free) = wanted.find(|wanted| self.is_first(queue_key, *wanted)) else {
+            let is_free = |wanted: &Wanted| self.is_first(queue_key, *wanted);
+            let Some(free) = self.wanted_by(ticket).find(is_free) else {
                 panic!("a claim for any is served when one of its locks is free");
             };
-            let lock = free.lock;
-            drop(wanted);
-            self.settle_for(at, lock);
+            self.settle_for(at, free.lock);
         }
     }
 
@@ -147,17 +137,10 @@ impl Machine {
         let kept = entries.len();
         for part in others {
             let found = self.locks.named(zone, part.key.as_bytes());
-            let is_open = found.is_none_or(|lock| {
-                let lock = self.locks.at(lock);
-                self.is_shared_otherwise(lock, part.mode).is_none()
-            });
+            let is_open = found.is_none_or(|lock| self.check_sharing(lock, part.mode).is_ok());
             if is_open && self.exceeded(zone, 1, false).is_none() {
-                let wanted = Wanted {
-                    lock: found.unwrap_or_else(|| self.locks.insert(zone, part.key.as_bytes())),
-                    packed_mode: PackedMode::of(part.mode),
-                    old: None,
-                };
-                entries.push(self.stand(at, wanted, None));
+                let lock = found.unwrap_or_else(|| self.locks.insert(zone, part.key.as_bytes()));
+                entries.push(self.stand(at, Wanted::new(lock, part.mode), None));
             }
         }
         if entries.len() == kept {

@@ -2,8 +2,8 @@
 //! only if it keeps those that its bytes could break. A checksum proves that the bytes are what was
 //! written, but not that a machine wrote them.
 
-use super::state::{Outcome, Requester, Work};
-use super::{Machine, Origin};
+use super::state::{Outcome, Work};
+use super::{Machine, Origin, u64_of};
 use crate::ids::{Fence, Version};
 use crate::time::ClusterTime;
 
@@ -90,7 +90,7 @@ impl Machine {
             )?;
             let numbers = session.answers.is_sorted_by(|a, b| a.seq < b.seq);
             must(numbers, "a session's answers stand by number")?;
-            let window = u64::try_from(session.answers.len()).unwrap_or(u64::MAX);
+            let window = u64_of(session.answers.len());
             must(
                 window <= self.limits.session_window,
                 "a session's answers are bounded",
@@ -126,10 +126,7 @@ impl Machine {
             Some(told && request.forget_at == ClusterTime::MAX && request.zone == grant.zone)
         });
         let by_ticket = self.tickets.iter().filter_map(|(at, ticket)| {
-            let Requester::Key(request) = ticket.requester else {
-                return None;
-            };
-            let request = self.requests.at(request);
+            let request = self.requests.at(ticket.request()?);
             let told = matches!(request.outcome, Outcome::Waits(waits) if waits == at);
             Some(told && request.zone == ticket.zone)
         });
@@ -148,24 +145,14 @@ impl Machine {
     }
 
     fn audit_work(&self) -> Checked {
-        let over = self
-            .sessions
-            .iter()
-            .filter(|(_, session)| session.ending.is_some());
-        let over = over.count();
-        let working = self
-            .work
-            .iter()
-            .filter(|work| matches!(work, Work::Session(_)));
+        let sessions = self.sessions.iter();
+        let over = sessions.filter(|(_, it)| it.ending.is_some()).count();
+        let working = self.work.iter().filter(|it| matches!(it, Work::Session(_)));
         must(
             working.count() == over,
             "a session that is over is being worked on",
         )?;
-        let queues = self
-            .queues
-            .iter()
-            .filter(|(_, queue)| queue.in_work)
-            .count();
+        let queues = self.queues.iter().filter(|(_, it)| it.in_work).count();
         must(
             queues + over == self.work.len(),
             "a line that can be served is being worked on",

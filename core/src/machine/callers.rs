@@ -61,21 +61,14 @@ pub(super) enum Presence {
 }
 
 impl Presence {
+    pub(super) const ALL: [Self; 3] = [Self::Here, Self::Silent, Self::Left];
+
     /// The number in snapshots.
     pub(super) const fn number(self) -> u8 {
         match self {
             Self::Here => 0,
             Self::Silent => 1,
             Self::Left => 2,
-        }
-    }
-
-    pub(super) const fn numbered(number: u8) -> Option<Self> {
-        match number {
-            0 => Some(Self::Here),
-            1 => Some(Self::Silent),
-            2 => Some(Self::Left),
-            _ => None,
         }
     }
 }
@@ -116,17 +109,14 @@ impl Ticket {
             return self.deadline.min(now.plus(PLACE_KEPT));
         }
         let is_asked = self.converts().is_none() && callers.is_some_and(|callers| !callers.returns);
-        now.plus(Duration::from_millis(if is_asked {
-            ANSWER_MS
-        } else {
-            OFFER_MS
-        }))
+        let ms = if is_asked { ANSWER_MS } else { OFFER_MS };
+        now.plus(Duration::from_millis(ms))
     }
 
     fn come_last(&mut self, now: ClusterTime) {
         self.since = now;
-        if let TicketAction::Take { priority, .. } = &mut self.action {
-            *priority = 0;
+        if let TicketAction::Take(options) = &mut self.action {
+            options.priority = 0;
         }
     }
 
@@ -278,15 +268,15 @@ impl Machine {
         last: CommandId,
         returns: bool,
         events: &mut Vec<Event>,
-    ) -> Answer {
+    ) -> Result<Answer, Refusal> {
         let found = self.tickets.named(zone, &id);
         let known = found.filter(|at| {
             let ticket = self.tickets.at(*at);
             ticket.session().is_none() || ticket.callers.is_some()
         });
-        let Some(at) = known.filter(|at| self.still_waits(*at, events)) else {
-            return Answer::Refused(Refusal::NoSuchTicket);
-        };
+        let at = known
+            .filter(|at| self.still_waits(*at, events))
+            .ok_or(Refusal::NoSuchTicket)?;
         if let Some(callers) = self.tickets.callers_mut(at) {
             callers.returns |= returns;
             callers
@@ -304,26 +294,25 @@ impl Machine {
             self.wake(false, events);
         }
         // The claim may have been served, or have ended.
-        let found = self.tickets.named(zone, &id);
-        match found.map(|at| self.tickets.at(at)) {
+        Ok(match self.tickets.get(zone, &id) {
             Some(ticket) => Answer::Queued {
                 ticket: id,
                 position: self.stands(ticket),
             },
             None => Answer::Cancelled { ticket: id },
-        }
+        })
     }
 
     /// Whether the log records the clients of this waiting claim.
     pub(crate) fn knows_callers(&self, zone: ZoneId, id: TicketId) -> bool {
-        let found = self.tickets.named(zone, &id);
-        found.is_some_and(|at| self.tickets.at(at).callers.is_some())
+        let ticket = self.tickets.get(zone, &id);
+        ticket.is_some_and(|ticket| ticket.callers.is_some())
     }
 
     /// Whether this claim waits, and has no client at this server as far as the log knows.
     pub(crate) fn lacks_caller_at(&self, zone: ZoneId, id: TicketId, node: NodeId) -> bool {
-        let found = self.tickets.named(zone, &id);
-        found.is_some_and(|at| !self.tickets.at(at).has_caller_at(node))
+        let ticket = self.tickets.get(zone, &id);
+        ticket.is_some_and(|ticket| !ticket.has_caller_at(node))
     }
 
     /// The claims that have a client at this server, each with the last request for it that the
@@ -457,11 +446,7 @@ impl Machine {
         let is_late =
             ticket.offered && ticket.converts().is_none() && ticket.deadline <= self.stamp;
         let callers = ticket.callers.iter().filter(|_| is_late);
-        let servers: Vec<CommandId> = callers
-            .flat_map(|callers| &callers.servers)
-            .copied()
-            .collect();
-        for command_id in servers {
+        for command_id in callers.flat_map(|callers| &callers.servers) {
             let seen = self.command_ids.get_mut(&command_id.node);
             if let Some(seen) = seen.filter(|seen| seen.boot == command_id.boot) {
                 seen.silent = true;

@@ -106,10 +106,13 @@ impl Machine {
 
     /// Handles the report of a server that has no connection of a session's client any more. The
     /// server then supports the session only for the grace.
-    pub(super) fn detach(&mut self, zone: ZoneId, id: SessionId, word: CommandId) -> Answer {
-        let Some(at) = self.session_of(zone, id) else {
-            return Answer::Refused(Refusal::SessionGone);
-        };
+    pub(super) fn detach(
+        &mut self,
+        zone: ZoneId,
+        id: SessionId,
+        word: CommandId,
+    ) -> Result<Answer, Refusal> {
+        let at = self.session_of(zone, id).ok_or(Refusal::SessionGone)?;
         let now = self.stamp;
         self.sessions.change(at, |session| {
             if let Some(connections) = &mut session.connections {
@@ -120,10 +123,10 @@ impl Machine {
             }
         });
         let end = self.grace.effective(self.sessions.at(at).deadline);
-        Answer::KeptAlive {
+        Ok(Answer::KeptAlive {
             session: id,
             ttl_ms: millis(end.since(now)),
             taken: Vec::new(),
-        }
+        })
     }
 }

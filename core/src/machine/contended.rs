@@ -43,11 +43,10 @@ impl Machine {
 
     fn contended(&self, queue: &WaitQueue, waiting: u64) -> Contended {
         let lock = self.locks.at(queue.lock);
-        let mut holders = self.grants.holders(lock).map(|(grant, _)| grant);
-        let mut lost = self.grants.holders(lock).map(|(grant, _)| grant);
-        let holder = holders.find(|grant| !grant.is_lost() && self.is_alive(grant));
-        let holder =
-            holder.or_else(|| lost.find(|grant| self.delay_left(grant, self.stamp).is_some()));
+        let grants = || self.grants.holders(lock).map(|(grant, _)| grant);
+        let holder = grants().find(|grant| !grant.is_lost() && self.is_alive(grant));
+        let is_delayed = |grant: &&_| self.delay_left(grant, self.stamp).is_some();
+        let holder = holder.or_else(|| grants().find(is_delayed));
         let name = holder.map_or(&[][..], |grant| self.holder_name(grant));
         Contended {
             zone: lock.zone,

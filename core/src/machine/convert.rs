@@ -17,16 +17,15 @@ use super::dedup::RequestSource;
 use super::history::What;
 use super::hold::{Terms, Wanted};
 use super::holder_counts::{PackedMode, compatible, covers};
-use super::order::{self, Side};
 use super::queue_key::QueueKey;
-use super::state::{Grant, Outcome, QueueEntry, Request, Session, Ticket, TicketAction, WaitQueue};
+use super::state::{
+    Grant, GrantOptions, Outcome, QueueEntry, Request, Session, Ticket, TicketAction, WaitQueue,
+};
 use super::table::Ref;
 use super::{Machine, Origin};
 use crate::config::Access;
 use crate::ids::ZoneId;
-use alloc::vec;
 use alloc::vec::Vec;
-use bytes::Bytes;
 
 /// How many waiting conversions are searched for the one to show in a refusal.
 const CONVERTING_SOUGHT_MAX: usize = 64;
@@ -49,25 +48,28 @@ impl Machine {
         convert: &Convert,
         from: RequestSource,
         events: &mut Vec<Event>,
-    ) -> (Answer, Option<Outcome>) {
+    ) -> Result<(Answer, Option<Outcome>), Refusal> {
         self.look(zone, &convert.parts, events);
         self.forget_dead_conversion(zone, convert, events);
         let queue_key = QueueKey::of_conversion(self.stamp, origin.ticket());
         let mut visits = self.limits.deadlock_visits;
         let judged = self.judge_conversion((zone, convert), queue_key, from.session(), &mut visits);
         self.spend_visits(visits);
-        let (grant, changes, course) = match judged {
-            Ok(judged) => judged,
-            Err(refusal) => return (Answer::Refused(refusal), None),
-        };
-        match course {
+        let (grant, changes, course) = judged?;
+        Ok(match course {
             ConversionStep::Less => (self.lessen(grant, &changes, events), None),
-            ConversionStep::More => self.convert_now(grant, &changes, from, events),
+            ConversionStep::More => {
+                let grant = self.replace(grant, &changes, from.request(), events);
+                let granted = self.granted(grant, self.parts_held(grant));
+                self.budget.allow_one();
+                self.wake(false, events);
+                granted
+            }
             ConversionStep::Waits => {
                 let (ticket, action) = ((origin.ticket(), zone), TicketAction::Convert(grant));
-                self.join_queue_for(&changes, ticket, convert.wait_ms, action, from)
+                self.enqueue(&changes, ticket, convert.wait_ms, action, from)
             }
-        }
+        })
     }
 
     /// Decides how a conversion continues, without changing anything. Returns the grant and its
@@ -89,10 +91,7 @@ impl Machine {
         if self.shared.access(zone) == Access::Frozen {
             return Err(Refusal::ZoneClosed);
         }
-        if changes
-            .iter()
-            .all(|wanted| self.is_first(queue_key, *wanted))
-        {
+        if changes.iter().all(|it| self.is_first(queue_key, *it)) {
             return Ok((grant, changes, ConversionStep::More));
         }
         if convert.wait_ms == 0 {
@@ -146,13 +145,9 @@ impl Machine {
         for part in convert.parts.iter() {
             let lock = self.locks.named(zone, part.key.as_bytes());
             let lock = lock.ok_or(Refusal::NotHeld)?;
-            let old = self
-                .grants
-                .packed_mode_of(grant, lock)
-                .ok_or(Refusal::NotHeld)?;
-            if let Some(refusal) = self.is_shared_otherwise(self.locks.at(lock), part.mode) {
-                return Err(refusal);
-            }
+            let old = self.grants.packed_mode_of(grant, lock);
+            let old = old.ok_or(Refusal::NotHeld)?;
+            self.check_sharing(lock, part.mode)?;
             changes.push(Wanted {
                 lock,
                 packed_mode: PackedMode::of(part.mode),
@@ -189,21 +184,6 @@ impl Machine {
         Answer::Converted { fence }
     }
 
-    fn convert_now(
-        &mut self,
-        grant: Ref<Grant>,
-        changes: &[Wanted],
-        from: RequestSource,
-        events: &mut Vec<Event>,
-    ) -> (Answer, Option<Outcome>) {
-        let grant = self.replace(grant, changes, from.request(), events);
-        let fence = self.grants.at(grant).fence;
-        let answer = Answer::Granted(self.describe(grant, self.parts_held(grant), false));
-        self.budget.allow_one();
-        self.wake(false, events);
-        (answer, Some(Outcome::Granted { fence }))
-    }
-
     /// Ends a grant and makes a new one that has more, for the rest of the old one's life. The
     /// caller must then call [`Self::wake`].
     pub(super) fn replace(
@@ -214,28 +194,29 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Ref<Grant> {
         let grant = self.grants.at(old);
-        let of_hold = |(lock, packed_mode)| {
-            let change = changes.iter().find(|wanted| wanted.lock == lock);
+        let wanted = self.grants.holds_of(grant).map(|(_, hold)| {
+            let change = changes.iter().find(|wanted| wanted.lock == hold.lock);
             Wanted {
-                lock,
-                packed_mode: change.map_or(packed_mode, |wanted| wanted.packed_mode),
+                lock: hold.lock,
+                packed_mode: change.map_or(hold.packed_mode, |wanted| wanted.packed_mode),
                 old: None,
             }
-        };
-        let held = self.grants.holds_of(grant);
-        let held = held.map(|(_, hold)| of_hold((hold.lock, hold.packed_mode)));
-        let wanted: Vec<Wanted> = held.collect();
+        });
+        let wanted: Vec<Wanted> = wanted.collect();
         let terms = Terms {
             zone: grant.zone,
-            life: grant.life(),
+            options: GrantOptions {
+                life: grant.life(),
+                holder: grant.holder.clone(),
+                reentrant: grant.entered > 0,
+                delay_ms: grant.delay_ms,
+                user: grant.user,
+                ..GrantOptions::plain()
+            },
             deadline: Some(grant.deadline()),
-            holder: grant.holder.clone(),
             session: grant.session(),
             request,
             told: Vec::new(), // it was told of the old grant
-            reentrant: grant.entered > 0,
-            delay_ms: grant.delay_ms,
-            user: grant.user,
             is_reserved: true,
         };
         self.note_grant(old, What::Replaced, None);
@@ -294,7 +275,7 @@ impl Machine {
             if self.queues.front(queue) != Some(at) || !self.is_stuck(entry, 0) {
                 return None;
             }
-            let behind = order::beside(self.queues.entries(), at, Side::After);
+            let behind = self.queues.behind(at);
             let behind = behind.map(|at| self.queues.entry(at));
             let behind = behind.filter(|entry| entry.old.is_some());
             Some(self.converter(behind.unwrap_or(entry)))
@@ -303,19 +284,10 @@ impl Machine {
 
     /// A claim that converts, described by the grant that it has.
     fn converter(&self, entry: &QueueEntry) -> Vec<Blocker> {
-        let ticket = self.tickets.at(entry.ticket);
-        let lock = self.locks.at(self.queues.at(entry.queue).lock);
-        let held = ticket.converts().zip(entry.old);
-        let blocker = held.map(|(grant, packed_mode)| {
-            let grant = self.grants.at(grant);
-            Blocker {
-                holder: Bytes::copy_from_slice(self.holder_name(grant)),
-                fence: grant.fence,
-                mode: self.locks.mode_of(lock, packed_mode),
-                delay_ms: None,
-            }
-        });
-        blocker.map_or_else(Vec::new, |blocker| vec![blocker])
+        let lock = self.queues.at(entry.queue).lock;
+        let held = self.tickets.at(entry.ticket).converts().zip(entry.old);
+        let shown = held.map(|(at, old)| self.shown_holder(self.grants.at(at), lock, old));
+        shown.into_iter().collect()
     }
 }
 

@@ -27,15 +27,13 @@ use super::answer::{Blocker, Refusal};
 use super::hold::Wanted;
 use super::holder_counts::compatible;
 use super::level::Level;
-use super::order::{self, Side};
+use super::order;
 use super::queue_key::QueueKey;
 use super::state::{Grant, QueueEntry, Session, Ticket};
 use super::table::Ref;
-use crate::ids::Fence;
 use crate::limits::{CHOICES_PASSED_MAX, CIRCLE_SHOWN_MAX};
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
-use bytes::Bytes;
 
 /// The target of a wait: a session, or a claim without one.
 #[derive(Clone, Copy, Debug)]
@@ -72,10 +70,8 @@ struct Search<'a> {
 impl Search<'_> {
     /// Counts one more hold or queue entry.
     fn visit(&mut self) -> Result<(), Refusal> {
-        self.visits_left = self
-            .visits_left
-            .checked_sub(1)
-            .ok_or(Refusal::SearchLimit)?;
+        let left = self.visits_left.checked_sub(1);
+        self.visits_left = left.ok_or(Refusal::SearchLimit)?;
         Ok(())
     }
 
@@ -242,7 +238,7 @@ impl Machine {
             let edge = Edge {
                 queue_key: ticket.queue_key(),
                 wanted,
-                before: order::beside(self.queues.entries(), at, Side::Before),
+                before: self.queues.before(at),
                 passed: ticket.session().filter(|_| ticket.is_reentrant()),
                 converts: ticket.converts(),
                 from: Some(from),
@@ -271,12 +267,7 @@ impl Machine {
             };
             search.step(Step {
                 who: WaitTarget::Session(session),
-                shown: Blocker {
-                    holder: Bytes::copy_from_slice(self.holder_name(grant)),
-                    fence: grant.fence,
-                    mode: self.locks.mode_of(lock, hold.packed_mode),
-                    delay_ms: None,
-                },
+                shown: self.shown_holder(grant, wanted.lock, hold.packed_mode),
                 from,
             });
         }
@@ -300,7 +291,13 @@ impl Machine {
             if let Some(newcomer) = newcomer
                 && nearest.is_none_or(|at| self.queue_key_at(at) < search.newcomer.queue_key)
             {
-                self.follow_newcomer(edge, newcomer, search);
+                // The new claim would go directly before this one.
+                let name = search.newcomer.name;
+                search.step(Step {
+                    who: WaitTarget::Newcomer,
+                    shown: self.shown_waiter(name, newcomer.lock, newcomer.packed_mode),
+                    from,
+                });
                 return Ok(());
             }
             let (Some(at), Some(entry)) = (nearest, entry) else {
@@ -318,14 +315,11 @@ impl Machine {
                 let blocks = session.filter(|at| stays && !self.sessions.at(*at).threads);
                 search.step(Step {
                     who: blocks.map_or(WaitTarget::Ticket(entry.ticket), WaitTarget::Session),
-                    shown: Blocker {
-                        holder: Bytes::copy_from_slice(self.waiter_name(ticket)),
-                        fence: Fence::default(),
-                        mode: self
-                            .locks
-                            .mode_of(self.locks.at(wanted.lock), entry.packed_mode),
-                        delay_ms: None,
-                    },
+                    shown: self.shown_waiter(
+                        self.waiter_name(ticket),
+                        wanted.lock,
+                        entry.packed_mode,
+                    ),
                     from,
                 });
                 return Ok(());
@@ -338,39 +332,14 @@ impl Machine {
                 };
                 search.choices_left = left;
             }
-            nearest = order::beside(self.queues.entries(), at, Side::Before);
+            nearest = self.queues.before(at);
         }
-    }
-
-    /// Follows the wait for the new claim, which would go directly before this one.
-    fn follow_newcomer(&self, edge: Edge, newcomer: Wanted, search: &mut Search<'_>) {
-        let lock = self.locks.at(newcomer.lock);
-        search.step(Step {
-            who: WaitTarget::Newcomer,
-            shown: Blocker {
-                holder: Bytes::copy_from_slice(search.newcomer.name),
-                fence: Fence::default(),
-                mode: self.locks.mode_of(lock, newcomer.packed_mode),
-                delay_ms: None,
-            },
-            from: edge.from,
-        });
     }
 
     /// Whether a claim already waits that would go behind the new one.
     fn goes_before_others(&self, newcomer: &NewClaim<'_>) -> bool {
         newcomer.wanted.iter().any(|wanted| {
-            let queue = self
-                .locks
-                .at(wanted.lock)
-                .queue
-                .map(|at| self.queues.at(at));
-            let count = queue.map_or(0, |queue| {
-                order::count(self.queues.entries(), queue.entries)
-            });
-            let last = queue.zip(count.checked_sub(1));
-            let last = last
-                .and_then(|(queue, last)| order::nth(self.queues.entries(), queue.entries, last));
+            let last = self.queues.last(self.locks.at(wanted.lock));
             last.is_some_and(|last| newcomer.queue_key < self.queue_key_at(last))
         })
     }

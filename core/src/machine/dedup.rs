@@ -1,7 +1,6 @@
 //! Executes each request once, and answers retries (docs/GUARANTEES.md, promise 7, rule 38).
 
 use super::answer::{Answer, Event, Refusal, Table as Limited};
-use super::codec;
 use super::command::{Acquire, Client, Command, Force, Operation, Write};
 use super::level::Level;
 use super::parts::Parts;
@@ -9,6 +8,7 @@ use super::state::{Numbered, Outcome, Request, Requester, Session};
 use super::table::Ref;
 use super::tags::Tags;
 use super::{Machine, Origin};
+use super::{codec, u64_of};
 use crate::hash::{hash64, hash64_after};
 use crate::ids::{Fence, RequestId, RequestSeq, SessionId, Version, ZoneId};
 use crate::limits::DEDUPE_MS;
@@ -101,14 +101,14 @@ fn content_hash(command: &Command, scratch: &mut Vec<u8>) -> u64 {
             scratch.extend_from_slice(key.as_bytes());
         }
         Operation::Convert(convert) => {
-            let numbers = [convert.fence.get(), number_of(convert.parts.count())];
+            let numbers = [convert.fence.get(), u64_of(convert.parts.count())];
             fixed(scratch, 12, &numbers);
             put_parts(scratch, &convert.parts);
         }
         Operation::Force(force) => put_force(scratch, force),
         Operation::Kill(kill) => {
             let cause = &kill.cause;
-            fixed(scratch, 16, &[number_of(cause.by.len())]);
+            fixed(scratch, 16, &[u64_of(cause.by.len())]);
             scratch.extend_from_slice(&kill.session.get().to_le_bytes());
             scratch.extend_from_slice(cause.by.as_bytes());
             scratch.extend_from_slice(cause.reason.as_bytes());
@@ -130,7 +130,7 @@ fn put_claim(scratch: &mut Vec<u8>, acquire: &Acquire) {
     let life = acquire.life.number();
     if !acquire.tolerates.is_empty() {
         let tags = acquire.tolerates.as_bytes();
-        fixed(scratch, 21, &[number_of(tags.len())]);
+        fixed(scratch, 21, &[u64_of(tags.len())]);
         scratch.extend_from_slice(tags);
     }
     if acquire.delay_ms > 0 {
@@ -146,13 +146,13 @@ fn put_claim(scratch: &mut Vec<u8>, acquire: &Acquire) {
         return fixed(scratch, 22, &[life, modes]);
     }
     let kind = if acquire.reentrant { 10 } else { 1 };
-    fixed(scratch, kind, &[life, number_of(acquire.parts.count())]);
+    fixed(scratch, kind, &[life, u64_of(acquire.parts.count())]);
     put_parts(scratch, &acquire.parts);
 }
 
 fn put_force(scratch: &mut Vec<u8>, force: &Force) {
     let (key, cause) = (force.key.as_bytes(), &force.cause);
-    let (key_len, by_len) = (number_of(key.len()), number_of(cause.by.len()));
+    let (key_len, by_len) = (u64_of(key.len()), u64_of(cause.by.len()));
     if let Some(after_ms) = force.after_ms {
         fixed(scratch, 18, &[after_ms]);
     }
@@ -175,7 +175,7 @@ fn put_write(scratch: &mut Vec<u8>, write: &Write) {
         write.taints.as_ref().map(Tags::as_bytes),
     ];
     for text in texts {
-        let len = text.map_or(u64::MAX, |text| number_of(text.len()));
+        let len = text.map_or(u64::MAX, |text| u64_of(text.len()));
         fixed(scratch, 0, &[len]);
         scratch.extend_from_slice(text.unwrap_or_default());
     }
@@ -192,14 +192,10 @@ fn put_parts(scratch: &mut Vec<u8>, parts: &Parts) {
     for part in parts.iter() {
         let (mode, n, capacity) = part.mode.numbers();
         let key = part.key.as_bytes();
-        let numbers = [n.into(), capacity.into(), number_of(key.len())];
+        let numbers = [n.into(), capacity.into(), u64_of(key.len())];
         fixed(scratch, mode, &numbers);
         scratch.extend_from_slice(key);
     }
-}
-
-fn number_of(len: usize) -> u64 {
-    u64::try_from(len).unwrap_or(u64::MAX)
 }
 
 impl Outcome {
@@ -256,9 +252,8 @@ impl Machine {
         }
         // Servers send confirmations themselves, and a repeated one finds the result of the first.
         if matches!(command.operation, Operation::Confirm { .. }) {
-            return self
-                .operate(origin, command, RequestSource::Anonymous, events)
-                .0;
+            let (answer, _) = self.operate(origin, command, RequestSource::Anonymous, events);
+            return answer;
         }
         if let Err(refusal) = self.make_way(command, events) {
             return Answer::Refused(refusal);
@@ -412,9 +407,7 @@ impl Machine {
         match outcome {
             Outcome::Open => panic!("a request is decided before the next one"),
             Outcome::Granted { fence } => {
-                let found = self.grant_under(command.zone, *fence);
-                let alive = found.filter(|at| self.is_alive(self.grants.at(*at)));
-                let Some(at) = alive else {
+                let Some(at) = self.living_grant_under(command.zone, *fence) else {
                     return Answer::Refused(Refusal::Over);
                 };
                 Answer::Granted(self.describe(at, self.parts_held(at), true))
@@ -432,10 +425,7 @@ impl Machine {
                 if ticket.offered {
                     return Answer::Offered { ticket: ticket.id };
                 }
-                Answer::Queued {
-                    ticket: ticket.id,
-                    position: self.position(ticket),
-                }
+                self.queued(ticket)
             }
             Outcome::Released {
                 fence,

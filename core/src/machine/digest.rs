@@ -3,7 +3,7 @@
 
 use super::answer::Event;
 use super::command::{CommandId, Mode};
-use super::{Form, Machine};
+use super::{Form, Machine, u64_of};
 use crate::config::ConfigVersion;
 use crate::entry::Entry;
 use crate::hash::hash64_after;
@@ -52,7 +52,7 @@ impl Digest<'_> {
     }
 
     pub(super) fn count(&mut self, count: usize) {
-        self.number(u64::try_from(count).unwrap_or(u64::MAX));
+        self.number(u64_of(count));
     }
 
     pub(super) fn bytes(&mut self, bytes: &[u8]) {
@@ -84,20 +84,11 @@ impl Digest<'_> {
         }
     }
 
-    /// Adds a number that the first versions did not have. They agree if there is none.
-    pub(super) fn later(&mut self, number: Option<u64>) {
+    /// Adds a number of this kind that the first versions did not have. They agree if there is none.
+    pub(super) fn later(&mut self, kind: u8, number: Option<u64>) {
         if let Some(number) = number {
-            self.kind(1);
+            self.kind(kind);
             self.number(number);
-        }
-    }
-
-    /// Adds a delay, or nothing if there is none, so that servers of a version without delays
-    /// agree.
-    pub(super) fn delay(&mut self, delay_ms: Option<u64>) {
-        if let Some(delay_ms) = delay_ms {
-            self.kind(9);
-            self.number(delay_ms);
         }
     }
 

@@ -7,7 +7,6 @@ use super::answer::{Blocker, Refusal};
 use super::command::{Acquire, Client, Command, Convert, Operation};
 use super::convert::ConversionStep;
 use super::hold::Wanted;
-use super::order;
 use super::parts::Parts;
 use super::plan::{Asked, Judged, known};
 use super::queue_key::QueueKey;
@@ -76,9 +75,7 @@ impl Machine {
         let found = acquire.parts.iter();
         let found = found.map(|part| self.locks.named(zone, part.key.as_bytes()));
         let found: Vec<Option<Ref<Lock>>> = found.collect();
-        if let Some(session) = session.filter(|_| acquire.reentrant)
-            && let Some(entered) = self.judge_reentry(session, &found, &acquire.parts)
-        {
+        if let Some(entered) = self.judge_reentry(session, &found, acquire) {
             return Ok(DryRun::Get(self.parts_held(entered?)));
         }
         let ticket = Origin::after(self.applied).ticket();
@@ -155,9 +152,7 @@ impl Machine {
     fn position_of(&self, queue_key: QueueKey, wanted: &[Wanted], any: bool) -> u64 {
         let before = wanted.iter().map(|wanted| {
             let last = self.last_before(queue_key, *wanted);
-            last.map_or(0, |at| {
-                u64::from(order::rank(self.queues.entries(), at)) + 1
-            })
+            last.map_or(0, |at| u64::from(self.queues.rank(at)) + 1)
         });
         position_behind(before, any)
     }

@@ -29,18 +29,13 @@ impl Machine {
         command: &Command,
         force: &Force,
         events: &mut Vec<Event>,
-    ) -> Answer {
-        let (zone, key) = (command.zone, force.key.as_bytes());
-        if let Some(at) = self.locks.named(zone, key) {
-            self.settle(at, events);
-        }
-        let (at, until) = match self.judge_force(zone, force) {
-            Ok(judged) => judged,
-            Err(refusal) => return Answer::Refused(refusal),
-        };
+    ) -> Result<Answer, Refusal> {
+        let zone = command.zone;
+        self.settle(zone, &force.key, events);
+        let (at, until) = self.judge_force(zone, force)?;
         self.tell_with_keep_alives(at);
         if let Some(until) = until {
-            return self.revoke(at, (command, force), until, events);
+            return Ok(self.revoke(at, (command, force), until, events));
         }
         let grant = self.grants.at(at);
         let answer = Answer::Forced {
@@ -53,7 +48,7 @@ impl Machine {
         let loss = Loss::Forced(proved(command, &force.cause));
         self.take_away(at, loss, events);
         self.wake(false, events);
-        answer
+        Ok(answer)
     }
 
     /// The grant that an operator takes, and its latest end if it is revoked. Changes nothing.
@@ -63,8 +58,7 @@ impl Machine {
         force: &Force,
     ) -> Result<(Ref<Grant>, Option<ClusterTime>), Refusal> {
         let Ok(at) = self.living_grant(zone, &force.key, force.fence) else {
-            let lock = self.locks.named(zone, force.key.as_bytes());
-            let lock = lock.map(|at| self.locks.at(at));
+            let lock = self.locks.get(zone, force.key.as_bytes());
             let by = lock.map_or_else(Vec::new, |lock| self.holders_shown(lock));
             return Err(Refusal::FenceChanged { by });
         };
@@ -84,10 +78,10 @@ impl Machine {
         command: &Command,
         kill: &Kill,
         events: &mut Vec<Event>,
-    ) -> Answer {
-        let Some(at) = self.session_of(command.zone, kill.session) else {
-            return Answer::Refused(Refusal::NoSuchSession);
-        };
+    ) -> Result<Answer, Refusal> {
+        let at = self
+            .session_of(command.zone, kill.session)
+            .ok_or(Refusal::NoSuchSession)?;
         let session = self.sessions.at(at);
         let end = self.grace.effective(session.deadline);
         let answer = Answer::Killed {
@@ -108,7 +102,7 @@ impl Machine {
         });
         self.budget.allow_one();
         self.end_session(at, Ending::Killed, events);
-        answer
+        Ok(answer)
     }
 
     /// Why a session does not exist: an operator ended it, or it is gone.
@@ -126,9 +120,8 @@ impl Machine {
         let holders = self.grants.holders(lock).take(BLOCKERS_SOUGHT_MAX);
         let alive = holders.filter(|(grant, _)| self.is_alive(grant));
         let shown = alive.take(BLOCKERS_SHOWN_MAX);
-        shown
-            .map(|(grant, hold)| self.blocker(lock, grant, hold, self.stamp))
-            .collect()
+        let shown = shown.map(|(grant, hold)| self.blocker(grant, hold, self.stamp));
+        shown.collect()
     }
 }
 

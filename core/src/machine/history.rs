@@ -7,7 +7,6 @@
 
 use super::Machine;
 use super::command::{Cause, Command, Mode, Write};
-use super::holder_counts::PackedMode;
 use super::key::Key;
 use super::state::{Grant, Lock, Ticket};
 use super::table::Ref;
@@ -302,11 +301,14 @@ impl History {
         }
     }
 
-    /// Adds an event. The texts are the key, the holder's name, the operator's name and the reason.
-    fn push(&mut self, head: Head, texts: [&[u8]; 4]) {
+    /// Adds the event of a claim for one of its locks.
+    fn push(&mut self, event: &ClaimEvent<'_>, key: &[u8], mode: Mode, machine: &Machine) {
+        let cause = event.cause;
+        let (by, reason) = cause.map_or(("", ""), |cause| (&cause.by, &cause.reason));
+        let texts = [key, event.holder, by.as_bytes(), reason.as_bytes()];
         self.noted += 1;
         let last = self.heads.back().map_or(self.forgotten, |head| head.moment);
-        let slot = head.moment.slot;
+        let slot = machine.applied.next();
         let number = if last.slot == slot {
             last.number + 1
         } else {
@@ -325,10 +327,14 @@ impl History {
         }
         self.heads.push_back(Head {
             moment: EventId { slot, number },
+            stamp: machine.stamp,
+            what: event.what,
+            claim: event.claim,
+            mode,
+            delay_ms: event.delay_ms,
             page,
             at,
             lens: texts.map(|text| u16::try_from(text.len()).unwrap_or_default()),
-            ..head
         });
     }
 
@@ -383,7 +389,9 @@ impl Machine {
             };
             let holds = machine.grants.holds_of(grant).map(|(_, hold)| hold);
             for hold in holds.filter(|hold| which(hold.lock)) {
-                machine.note_lock(history, &event, (hold.lock, hold.packed_mode));
+                let lock = machine.locks.at(hold.lock);
+                let mode = machine.locks.mode_of(lock, hold.packed_mode);
+                history.push(&event, &lock.key, mode, machine);
             }
         });
     }
@@ -419,7 +427,7 @@ impl Machine {
                 holder: holder.unwrap_or(&command.principal),
                 cause: None,
             };
-            machine.note_one(history, &event, (write.key.as_bytes(), Mode::Null));
+            history.push(&event, write.key.as_bytes(), Mode::Null, machine);
         });
     }
 
@@ -447,7 +455,9 @@ impl Machine {
             };
             let wanted = machine.wanted_by(ticket);
             for wanted in wanted.filter(|wanted| which(wanted.lock)) {
-                machine.note_lock(history, &event, (wanted.lock, wanted.packed_mode));
+                let lock = machine.locks.at(wanted.lock);
+                let mode = machine.locks.mode_of(lock, wanted.packed_mode);
+                history.push(&event, &lock.key, mode, machine);
             }
         });
     }
@@ -469,48 +479,13 @@ impl Machine {
         histories.noted += history.noted - before;
         if histories.of.len() > zones {
             // With another zone, each one has a smaller share.
-            let all = histories.of.keys().copied().collect::<Vec<ZoneId>>();
-            all.into_iter()
-                .for_each(|zone| histories.trim(zone, self.limits.history));
+            for zone in histories.of.keys().copied().collect::<Vec<ZoneId>>() {
+                histories.trim(zone, self.limits.history);
+            }
         } else {
             histories.trim(zone, self.limits.history);
         }
         self.histories = histories;
-    }
-
-    fn note_lock(
-        &self,
-        history: &mut History,
-        event: &ClaimEvent<'_>,
-        (lock, packed_mode): (Ref<Lock>, PackedMode),
-    ) {
-        let lock = self.locks.at(lock);
-        self.note_one(
-            history,
-            event,
-            (&lock.key, self.locks.mode_of(lock, packed_mode)),
-        );
-    }
-
-    fn note_one(&self, history: &mut History, event: &ClaimEvent<'_>, (key, mode): (&[u8], Mode)) {
-        let head = Head {
-            moment: EventId {
-                slot: self.applied.next(),
-                number: 0,
-            },
-            stamp: self.stamp,
-            what: event.what,
-            claim: event.claim,
-            mode,
-            delay_ms: event.delay_ms,
-            page: 0,
-            at: 0,
-            lens: [0; 4],
-        };
-        let cause = event.cause;
-        let (by, reason) = cause.map_or(("", ""), |cause| (&cause.by, &cause.reason));
-        let texts = [key, event.holder, by.as_bytes(), reason.as_bytes()];
-        history.push(head, texts);
     }
 
     /// How many events of locks were recorded since this server began to apply the log.
@@ -525,14 +500,10 @@ impl Machine {
 
     /// The events of each zone.
     pub(crate) fn histories(&self) -> impl Iterator<Item = (ZoneId, &History)> {
-        self.histories
-            .of
-            .iter()
-            .map(|(zone, history)| (*zone, history))
+        let all = self.histories.of.iter();
+        all.map(|(zone, history)| (*zone, history))
     }
-}
 
-impl Machine {
     /// The events of the selected locks of a zone after a position, or the latest ones.
     pub(crate) fn past(
         &self,

@@ -2,16 +2,14 @@
 
 use super::Machine;
 use super::answer::{self, Blocker, Event, Refusal};
-use super::command::{CommandId, Life};
+use super::command::{CommandId, Life, Mode};
 use super::history::What;
 use super::holder_counts::PackedMode;
 use super::key::Key;
 use super::list::Link;
-use super::parts::{Part, Parts};
+use super::parts::{Parts};
 use super::queue_key::QueueKey;
-use super::state::{
-    Expiry, Grant, GrantState, Hold, Lock, Request, Session, Ticket, TicketAction, Told, User,
-};
+use super::state::{Expiry, Grant, GrantOptions, GrantState, Hold, Lock, Request, Session, Ticket, TicketAction, Told};
 use super::table::Ref;
 use crate::ids::{Fence, ZoneId};
 use crate::limits::{BLOCKERS_SHOWN_MAX, BLOCKERS_SOUGHT_MAX, HOLDER_BYTES_MAX};
@@ -21,21 +19,17 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use core::time::Duration;
 
-/// The properties of a new grant or ticket, except its keys.
+/// The properties of a new grant, except its keys.
 pub(super) struct Terms {
     pub(super) zone: ZoneId,
-    pub(super) life: Life,
+    pub(super) options: GrantOptions,
     /// When a lease ends. `None` starts its ttl at once.
     pub(super) deadline: Option<ClusterTime>,
-    pub(super) holder: Box<[u8]>,
     /// The session of the request, if any.
     pub(super) session: Option<Ref<Session>>,
     pub(super) request: Option<Ref<Request>>,
     /// The requests that are answered with a static grant, if its client can ask again.
     pub(super) told: Vec<CommandId>,
-    pub(super) reentrant: bool,
-    pub(super) delay_ms: u16,
-    pub(super) user: Option<Ref<User>>,
     /// Whether the locks were already offered to the claim, or held by it. It then keeps its
     /// permits even if the lock's capacity was reduced since.
     pub(super) is_reserved: bool,
@@ -50,15 +44,23 @@ pub(super) struct Wanted {
     pub(super) old: Option<PackedMode>,
 }
 
+impl Wanted {
+    /// A lock that a claim does not hold yet.
+    pub(super) const fn new(lock: Ref<Lock>, mode: Mode) -> Self {
+        Self {
+            lock,
+            packed_mode: PackedMode::of(mode),
+            old: None,
+        }
+    }
+}
+
 impl Machine {
     /// The grant with this fence, if it has this key. It may be expired.
     pub(super) fn grant_of(&self, zone: ZoneId, key: &[u8], fence: Fence) -> Option<Ref<Grant>> {
         let at = self.grant_under(zone, fence)?;
-        let has_key = |(_, hold): (_, &Hold)| *self.locks.at(hold.lock).key == *key;
-        self.grants
-            .holds_of(self.grants.at(at))
-            .any(has_key)
-            .then_some(at)
+        let mut keys = self.locks_held(self.grants.at(at));
+        keys.any(|held| held == key).then_some(at)
     }
 
     /// Like [`Self::grant_of`], but only if the grant has not expired. Otherwise returns the refusal.
@@ -79,6 +81,12 @@ impl Machine {
         found.filter(|at| !self.grants.at(*at).is_lost())
     }
 
+    /// The grant with this fence, if it has neither expired nor been lost.
+    pub(super) fn living_grant_under(&self, zone: ZoneId, fence: Fence) -> Option<Ref<Grant>> {
+        let found = self.grant_under(zone, fence);
+        found.filter(|at| self.is_alive(self.grants.at(*at)))
+    }
+
     /// Whether the grant has not expired, or its lock delay if it was lost. Everything that asks
     /// for this uses this function, so it does not matter whether the record was already removed.
     pub(super) fn is_alive(&self, grant: &Grant) -> bool {
@@ -90,12 +98,7 @@ impl Machine {
     /// When the grant ends without any command. `None` if it has no end.
     pub(super) fn end_of(&self, grant: &Grant) -> Option<ClusterTime> {
         let session = grant.session().map(|at| self.sessions.at(at).deadline);
-        if matches!(
-            grant.expiry(),
-            Some(Expiry::Static {
-                until: ClusterTime::MAX
-            })
-        ) {
+        if matches!(grant.expiry(), Some(Expiry::Static { until }) if *until == ClusterTime::MAX) {
             return None;
         }
         let deadline = grant.deadline().min(session.unwrap_or(ClusterTime::MAX));
@@ -109,8 +112,6 @@ impl Machine {
         let fence = zone_state.fence;
         let at = self.grants.vacant();
         let (expiry, requests) = (self.expiry_of(&terms, at), terms.told);
-        let is_reserved = terms.is_reserved;
-        let entered = u16::from(terms.reentrant);
         let grant = Grant {
             fence,
             since: self.stamp,
@@ -119,22 +120,19 @@ impl Machine {
             } else {
                 GrantState::Told(Box::new(Told { expiry, requests }))
             },
-            holder: terms.holder,
+            holder: terms.options.holder,
             zone: terms.zone,
             holds: None,
             request: terms.request,
-            entered,
-            delay_ms: terms.delay_ms,
-            user: terms.user,
+            entered: terms.options.reentrant.into(),
+            delay_ms: terms.options.delay_ms,
+            user: terms.options.user,
         };
         let inserted = self.grants.insert(grant, &mut self.sessions);
         assert!(inserted == at, "a record has the name that was foretold");
-        self.users.count(terms.user, wanted.len());
-        for Wanted {
-            lock, packed_mode, ..
-        } in wanted.iter().rev().copied()
-        {
-            let is_its_own = is_reserved && packed_mode.permits().is_some();
+        self.users.count(terms.options.user, wanted.len());
+        for (lock, packed_mode) in wanted.iter().rev().map(|it| (it.lock, it.packed_mode)) {
+            let is_its_own = terms.is_reserved && packed_mode.permits().is_some();
             assert!(
                 is_its_own || self.fits(self.locks.at(lock), packed_mode, None),
                 "no two incompatible grants exist"
@@ -147,7 +145,7 @@ impl Machine {
     }
 
     fn expiry_of(&self, terms: &Terms, at: Ref<Grant>) -> Expiry {
-        match (terms.life, terms.session) {
+        match (terms.options.life, terms.session) {
             (Life::Lease { ttl_ms }, _) => Expiry::Lease {
                 deadline: terms
                     .deadline
@@ -228,25 +226,35 @@ impl Machine {
         for (grant, hold) in others.take(BLOCKERS_SOUGHT_MAX) {
             let is_shown = shown.iter().any(|other| other.fence == grant.fence);
             if shown.len() < BLOCKERS_SHOWN_MAX && !is_shown && self.is_alive(grant) {
-                shown.push(self.blocker(self.locks.at(hold.lock), grant, hold, self.stamp));
+                shown.push(self.blocker(grant, hold, self.stamp));
             }
         }
         shown
     }
 
     /// A holder, or a former holder whose lock delay blocks others, as refusals show it.
-    pub(super) fn blocker(
-        &self,
-        lock: &Lock,
-        grant: &Grant,
-        hold: &Hold,
-        now: ClusterTime,
-    ) -> Blocker {
+    pub(super) fn blocker(&self, grant: &Grant, hold: &Hold, now: ClusterTime) -> Blocker {
         Blocker {
-            holder: Bytes::copy_from_slice(self.holder_name(grant)),
-            fence: grant.fence,
-            mode: self.locks.mode_of(lock, hold.packed_mode),
             delay_ms: self.delay_left(grant, now).map(millis),
+            ..self.shown_holder(grant, hold.lock, hold.packed_mode)
+        }
+    }
+
+    /// A grant that holds a lock in this mode, as refusals show it.
+    pub(super) fn shown_holder(&self, grant: &Grant, lock: Ref<Lock>, mode: PackedMode) -> Blocker {
+        Blocker {
+            fence: grant.fence,
+            ..self.shown_waiter(self.holder_name(grant), lock, mode)
+        }
+    }
+
+    /// A claim that waits for a lock in this mode, as refusals show it.
+    pub(super) fn shown_waiter(&self, name: &[u8], lock: Ref<Lock>, mode: PackedMode) -> Blocker {
+        Blocker {
+            holder: Bytes::copy_from_slice(name),
+            fence: Fence::default(),
+            mode: self.locks.mode_of(self.locks.at(lock), mode),
+            delay_ms: None,
         }
     }
 
@@ -272,7 +280,7 @@ impl Machine {
     /// The waiting client's name to show.
     pub(super) fn waiter_name<'a>(&'a self, ticket: &'a Ticket) -> &'a [u8] {
         match &ticket.action {
-            TicketAction::Take { holder, .. } => self.name(holder, ticket.session()),
+            TicketAction::Take(options) => self.name(&options.holder, ticket.session()),
             TicketAction::Convert(grant) => self.holder_name(self.grants.at(*grant)),
         }
     }
@@ -288,13 +296,7 @@ impl Machine {
     /// The locks of a grant, with their modes.
     pub(super) fn parts_held(&self, at: Ref<Grant>) -> Parts {
         let held = self.grants.holds_of(self.grants.at(at));
-        Parts::sorted(held.map(|(_, hold)| {
-            let lock = self.locks.at(hold.lock);
-            Part {
-                key: Key::copied(&lock.key),
-                mode: self.locks.mode_of(lock, hold.packed_mode),
-            }
-        }))
+        Parts::sorted(held.map(|(_, hold)| self.locks.part(hold.lock, hold.packed_mode)))
     }
 
     /// A grant as its holder is told about it.

@@ -29,29 +29,21 @@ impl Machine {
         let is_other = |lock: &&[u8]| !is_meant(lock);
         let other = match found {
             Found::Grant(fence) => {
-                let grant = self.grant_under(zone, fence).map(|at| self.grants.at(at));
-                grant.and_then(|grant| self.locks_held(grant).find(is_other))
+                let grant = self.grants.at(self.grant_under(zone, fence)?);
+                self.locks_held(grant).find(is_other)
             }
             Found::Ticket(id) => {
-                let ticket = self.tickets.named(zone, &id).map(|at| self.tickets.at(at));
-                ticket.and_then(|ticket| self.locks_wanted(ticket).find(is_other))
+                let ticket = self.tickets.get(zone, &id)?;
+                self.locks_wanted(ticket).find(is_other)
             }
-            Found::Session(id) => {
-                let session = self.session_of(zone, id).map(|at| self.sessions.at(at));
-                session.and_then(|session| {
-                    let held = self.grants_of(session);
-                    let held = held.flat_map(|grant| self.locks_held(grant));
-                    let wanted = self.tickets.of(session);
-                    let wanted = wanted.flat_map(|ticket| self.locks_wanted(ticket));
-                    held.chain(wanted).find(is_other)
-                })
-            }
-            Found::HeldBy(id) => {
-                let session = self.session_of(zone, id).map(|at| self.sessions.at(at));
-                session.and_then(|session| {
-                    let mut held = self.grants_of(session);
-                    held.find_map(|grant| self.locks_held(grant).find(is_other))
-                })
+            Found::Session(id) | Found::HeldBy(id) => {
+                let session = self.sessions.at(self.session_of(zone, id)?);
+                let grants = self.grants_of(session);
+                let held = grants.flat_map(|grant| self.locks_held(grant));
+                let with_claims = found == Found::Session(id);
+                let tickets = self.tickets.of(session).take_while(|_| with_claims);
+                let wanted = tickets.flat_map(|ticket| self.locks_wanted(ticket));
+                held.chain(wanted).find(is_other)
             }
         };
         other.map(Key::copied)
@@ -77,7 +69,8 @@ impl Machine {
         }
     }
 
-    fn locks_held(&self, grant: &Grant) -> impl Iterator<Item = &[u8]> {
+    /// The keys of a grant, in canonical order.
+    pub(super) fn locks_held(&self, grant: &Grant) -> impl Iterator<Item = &[u8]> {
         let holds = self.grants.holds_of(grant);
         holds.map(|(_, hold)| &*self.locks.at(hold.lock).key)
     }

@@ -99,9 +99,7 @@ impl Machine {
 
     /// The keys of a grant, in canonical order.
     pub(super) fn keys_of(&self, grant: &Grant) -> Vec<Key> {
-        let keys = self.grants.holds_of(grant);
-        let keys = keys.map(|(_, hold)| Key::copied(&self.locks.at(hold.lock).key));
-        keys.collect()
+        self.locks_held(grant).map(Key::copied).collect()
     }
 
     fn ending_of(&self, grant: &Grant) -> Option<Ending> {

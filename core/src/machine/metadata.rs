@@ -101,31 +101,37 @@ impl LockMetadata {
 
 impl Machine {
     /// Refuses a claim for a tainted lock if the claim does not tolerate the taints.
-    pub(super) fn is_kept_out(&self, zone: ZoneId, parts: &Parts, by: &Tags) -> Option<Refusal> {
+    pub(super) fn check_taints(
+        &self,
+        zone: ZoneId,
+        parts: &Parts,
+        by: &Tags,
+    ) -> Result<(), Refusal> {
         if self.metadata.len() == 0 {
-            return None;
+            return Ok(());
         }
         let keys = parts.iter().map(|part| part.key.as_bytes());
-        let cards = keys.filter_map(|key| self.metadata.on(zone, key));
+        let cards = keys.filter_map(|key| self.metadata.get(zone, key));
         let mut tainted = cards.filter(|card| !by.tolerate(&card.taints));
-        tainted.next().map(|card| Refusal::Tainted {
-            taints: Tags::copied(&card.taints),
-        })
+        let taints = tainted.next().map(|card| Tags::copied(&card.taints));
+        taints.map_or(Ok(()), |taints| Err(Refusal::Tainted { taints }))
     }
 
     /// Writes data on a lock, if it has the version that the writer expects.
-    pub(super) fn write(&mut self, origin: Origin, command: &Command, write: &Write) -> Answer {
-        let new = match self.judge_write(origin, command.zone, write) {
-            Ok(new) => new,
-            Err(refusal) => return Answer::Refused(refusal),
-        };
-        let old = self.metadata.on(new.zone, &new.key).map(|old| old.version);
+    pub(super) fn write(
+        &mut self,
+        origin: Origin,
+        command: &Command,
+        write: &Write,
+    ) -> Result<Answer, Refusal> {
+        let new = self.judge_write(origin, command.zone, write)?;
+        let old = self.metadata.get(new.zone, &new.key).map(|old| old.version);
         let version = new.version;
         self.metadata.put(new);
         if old.unwrap_or_default().max(version) > Version::default() {
             self.note_written(command, write);
         }
-        Answer::Written { version }
+        Ok(Answer::Written { version })
     }
 
     /// Computes the effect of a write without applying it.
@@ -155,16 +161,14 @@ impl Machine {
 
     /// A copy of the data on a lock, to be changed.
     pub(super) fn card_or_blank(&self, zone: ZoneId, key: &[u8]) -> LockMetadata {
-        let card = self.metadata.on(zone, key).cloned();
+        let card = self.metadata.get(zone, key).cloned();
         card.unwrap_or_else(|| LockMetadata::blank(zone, key))
     }
 
     /// Returns the new data for a lock, if the zone has room for it.
     pub(super) fn within_quota(&self, new: LockMetadata) -> Result<LockMetadata, Refusal> {
-        let (has_room, what) = (
-            self.metadata.has_room_for(&new, self.limits.cards),
-            Limited::Cards,
-        );
+        let has_room = self.metadata.has_room_for(&new, self.limits.cards);
+        let what = Limited::Cards;
         has_room.then_some(new).ok_or(Refusal::Quota { what })
     }
 }

@@ -15,15 +15,15 @@ use crate::ids::{Fence, ZoneId};
 
 impl Machine {
     /// Lets a fence pass if no higher one has passed. Without a fence it removes the gate.
-    pub(super) fn pass_gate(&mut self, zone: ZoneId, key: &Key, fence: Option<Fence>) -> Answer {
-        match self.judge_pass(zone, key, fence) {
-            Ok(new) => {
-                self.metadata.put(new);
-                let gate = fence.unwrap_or_default();
-                Answer::Passed { gate }
-            }
-            Err(refusal) => Answer::Refused(refusal),
-        }
+    pub(super) fn pass_gate(
+        &mut self,
+        zone: ZoneId,
+        key: &Key,
+        fence: Option<Fence>,
+    ) -> Result<Answer, Refusal> {
+        self.metadata.put(self.judge_pass(zone, key, fence)?);
+        let gate = fence.unwrap_or_default();
+        Ok(Answer::Passed { gate })
     }
 
     /// Computes the new state of the gate without applying it.

@@ -5,7 +5,7 @@ use super::index::{Hasher, Index};
 use super::table::{Ref, Table};
 use super::timers::Timers;
 use crate::ids::ZoneId;
-use core::borrow::{Borrow, BorrowMut};
+use core::ops::{Deref, DerefMut};
 
 mod records;
 
@@ -26,9 +26,8 @@ pub(super) trait Named: Clone {
 }
 
 fn hash_of<T: Named>(hasher: Hasher, record: &T) -> Option<u64> {
-    record
-        .name()
-        .map(|(zone, name)| T::hash(hasher, zone, name))
+    let (zone, name) = record.name()?;
+    Some(T::hash(hasher, zone, name))
 }
 
 /// A table with an index of the records' names, and with timers for some of the records.
@@ -69,63 +68,34 @@ impl<T> NamedTable<T> {
     pub(super) const fn hasher(&self) -> Hasher {
         self.hasher
     }
-
-    /// The records alone.
-    pub(super) const fn table(&self) -> &Table<T> {
-        &self.table
-    }
-
-    /// The records alone, for rings and snapshots, which change neither names nor times.
-    pub(super) const fn table_mut(&mut self) -> &mut Table<T> {
-        &mut self.table
-    }
 }
 
-impl<T> Borrow<Table<T>> for NamedTable<T> {
-    fn borrow(&self) -> &Table<T> {
+impl<T> Deref for NamedTable<T> {
+    type Target = Table<T>;
+
+    fn deref(&self) -> &Table<T> {
         &self.table
     }
 }
 
-impl<T> BorrowMut<Table<T>> for NamedTable<T> {
-    fn borrow_mut(&mut self) -> &mut Table<T> {
+/// The records alone, for changes that keep their names, and for rings and snapshots. If a record
+/// becomes due at another time, [`NamedTable::set_timer`] must follow.
+impl<T> DerefMut for NamedTable<T> {
+    fn deref_mut(&mut self) -> &mut Table<T> {
         &mut self.table
     }
 }
 
 impl<T: Named> NamedTable<T> {
-    pub(super) const fn len(&self) -> usize {
-        self.table.len()
-    }
-
-    pub(super) fn at(&self, at: Ref<T>) -> &T {
-        self.table.at(at)
-    }
-
-    /// The record, to be changed. If it becomes due at another time, [`Self::set_timer`] must
-    /// follow.
-    pub(super) fn at_mut(&mut self, at: Ref<T>) -> &mut T {
-        self.table.at_mut(at)
-    }
-
-    /// The record, if it was not removed.
-    pub(super) fn peek(&self, at: Ref<T>) -> Option<&T> {
-        self.table.peek(at)
-    }
-
-    pub(super) fn iter(&self) -> impl Iterator<Item = (Ref<T>, &T)> {
-        self.table.iter()
-    }
-
     /// The record with this name.
     pub(super) fn named(&self, zone: ZoneId, name: &T::Name) -> Option<Ref<T>> {
         let is_it = |at| self.table.at(at).name() == Some((zone, name));
         self.index.find(T::hash(self.hasher, zone, name), is_it)
     }
 
-    /// The reference that the next record gets.
-    pub(super) fn vacant(&self) -> Ref<T> {
-        self.table.vacant()
+    /// Like [`Self::named`], but returns the record itself.
+    pub(super) fn get(&self, zone: ZoneId, name: &T::Name) -> Option<&T> {
+        self.named(zone, name).map(|at| self.table.at(at))
     }
 
     pub(super) fn insert(&mut self, record: T) -> Ref<T> {

@@ -6,13 +6,11 @@ use super::dedup::RequestSource;
 use super::dry_run::DryRun;
 use super::history::What;
 use super::hold::{Terms, Wanted};
-use super::holder_counts::PackedMode;
 use super::key::Key;
-use super::list::Link;
 use super::parts::{Part, Parts};
 use super::plan::{Asked, Judged};
 use super::queue_key::QueueKey;
-use super::state::{Grant, Lock, Outcome, Requester, Session, Ticket, TicketAction, User};
+use super::state::{Grant, GrantOptions, Lock, Outcome, Session, Ticket, TicketAction};
 use super::table::Ref;
 use super::{Machine, Origin};
 use crate::ids::{Fence, TicketId, ZoneId};
@@ -32,15 +30,16 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> (Answer, Option<Outcome>) {
         let zone = command.zone;
+        let refused = |refusal| (Answer::Refused(refusal), None);
         let answer = match &command.operation {
             Operation::Acquire(acquire) => {
-                return match self.choice_of((zone, &command.principal), acquire) {
-                    Ok(open) => self.acquire(origin, command, &open, from, events),
-                    Err(refusal) => (Answer::Refused(refusal), None),
-                };
+                let open = self.choice_of((zone, &command.principal), acquire);
+                let done = open.and_then(|open| self.acquire(origin, command, &open, from, events));
+                return done.unwrap_or_else(refused);
             }
             Operation::Convert(convert) => {
-                return self.convert((origin, zone), convert, from, events);
+                let done = self.convert((origin, zone), convert, from, events);
+                return done.unwrap_or_else(refused);
             }
             Operation::Release { key, fence, all } => {
                 self.release((zone, key, *fence), *all, from, events)
@@ -85,7 +84,7 @@ impl Machine {
             }
             Operation::Configure(_) => panic!("a change of the configuration asks for no lock"),
         };
-        (answer, None)
+        answer.map_or_else(refused, |answer| (answer, None))
     }
 
     /// What would become of a command. Each arm calls the function by which [`Self::operate`] decides.
@@ -135,12 +134,9 @@ impl Machine {
                 return Err(Refusal::Invalid { what });
             }
         };
-        let ends = ends
-            .into_iter()
-            .map(|at| self.as_blocker(at, &self.parts_held(at)));
-        Ok(DryRun::Do {
-            ends: ends.collect(),
-        })
+        let blocker = |at| self.as_blocker(at, &self.parts_held(at));
+        let ends = ends.into_iter().map(blocker).collect();
+        Ok(DryRun::Do { ends })
     }
 
     fn acquire(
@@ -150,16 +146,16 @@ impl Machine {
         acquire: &Acquire,
         from: RequestSource,
         events: &mut Vec<Event>,
-    ) -> (Answer, Option<Outcome>) {
-        let zone = command.zone;
+    ) -> Result<(Answer, Option<Outcome>), Refusal> {
+        let (zone, session) = (command.zone, from.session());
         let found = self.look(zone, &acquire.parts, events);
-        if acquire.reentrant
-            && let Some(again) = self.reenter(&found, acquire, from)
-        {
-            return again;
+        let delay_ms = u16::try_from(acquire.delay_ms).unwrap_or(u16::MAX);
+        if let Some(entered) = self.judge_reentry(session, &found, acquire) {
+            let grant = entered?;
+            self.enter(grant, delay_ms);
+            return Ok(self.granted(grant, self.parts_held(grant)));
         }
         let queue_key = QueueKey::of_claim(self.stamp, acquire.priority, origin.ticket());
-        let session = from.session();
         let name = self.holder_to_keep(command, acquire, session);
         let claim = Asked {
             zone,
@@ -173,65 +169,48 @@ impl Machine {
         let mut visits = self.limits.deadlock_visits;
         let judged = self.judge(&claim, &mut visits);
         self.spend_visits(visits);
-        let free = match judged {
-            Err(refusal) => return (Answer::Refused(refusal), None),
-            Ok(Judged::One(parts)) => {
-                let one = acquire.of_one(parts);
-                return self.acquire(origin, command, &one, from, events);
-            }
-            Ok(judged) => judged == Judged::Free,
-        };
-        let user = self.user_for(command);
-        let terms = self.terms((command, user), acquire, from);
-        let wanted = found.into_iter().zip(acquire.parts.iter());
-        let wanted: Vec<Wanted> = wanted
-            .map(|(found, part)| Wanted {
-                lock: self.lock_for(zone, found, part),
-                packed_mode: PackedMode::of(part.mode),
-                old: None,
-            })
-            .collect();
-        if free {
-            let grant = self.grant(&wanted, terms);
-            let fence = self.grants.at(grant).fence;
-            let answer = Answer::Granted(self.describe(grant, acquire.parts.clone(), false));
-            if acquire.reentrant {
-                wanted
-                    .iter()
-                    .for_each(|wanted| self.let_in_next(wanted.lock));
-            }
-            return (answer, Some(Outcome::Granted { fence }));
+        let judged = judged?;
+        if let Judged::One(parts) = judged {
+            return self.acquire(origin, command, &acquire.of_one(parts), from, events);
         }
-        let action = TicketAction::Take {
-            life: terms.life,
-            holder: terms.holder,
-            reentrant: terms.reentrant,
-            delay_ms: terms.delay_ms,
+        let options = GrantOptions {
+            life: acquire.life,
+            holder: (*self.holder_to_keep(command, acquire, session)).into(),
+            reentrant: acquire.reentrant,
+            delay_ms,
             priority: acquire.priority,
             any: acquire.any.is_some(),
-            user,
+            user: self.user_for(command),
         };
-        let ticket = (origin.ticket(), zone);
-        self.join_queue_for(&wanted, ticket, acquire.wait_ms, action, from)
+        let wanted = found.into_iter().zip(acquire.parts.iter());
+        let wanted = wanted.map(|(at, part)| Wanted::new(self.lock_for(zone, at, part), part.mode));
+        let wanted: Vec<Wanted> = wanted.collect();
+        if judged == Judged::Waits {
+            let (ticket, action) = ((origin.ticket(), zone), TicketAction::Take(options));
+            return Ok(self.enqueue(&wanted, ticket, acquire.wait_ms, action, from));
+        }
+        let terms = Terms {
+            zone,
+            options,
+            deadline: None,
+            session,
+            request: from.request(),
+            told: self.told(acquire.life, from, command.command_id),
+            is_reserved: false,
+        };
+        let grant = self.grant(&wanted, terms);
+        let granted = self.granted(grant, acquire.parts.clone());
+        if acquire.reentrant {
+            wanted.iter().for_each(|it| self.let_in_next(it.lock));
+        }
+        Ok(granted)
     }
 
-    /// Adds a claim to its queues, and answers with its position.
-    pub(super) fn join_queue_for(
-        &mut self,
-        wanted: &[Wanted],
-        ticket: (TicketId, ZoneId),
-        wait_ms: u64,
-        action: TicketAction,
-        from: RequestSource,
-    ) -> (Answer, Option<Outcome>) {
-        let requester = |at| requester_of(from, at);
-        let at = self.enqueue(wanted, ticket, wait_ms, action, requester);
-        let ticket = self.tickets.at(at);
-        let answer = Answer::Queued {
-            ticket: ticket.id,
-            position: self.position(ticket),
-        };
-        (answer, Some(Outcome::Waits(at)))
+    /// The answer to a claim that gets this grant at once, and the outcome for its retries.
+    pub(super) fn granted(&self, at: Ref<Grant>, parts: Parts) -> (Answer, Option<Outcome>) {
+        let grant = self.describe(at, parts, false);
+        let fence = grant.fence;
+        (Answer::Granted(grant), Some(Outcome::Granted { fence }))
     }
 
     /// The lock of a part. The first claim for a lock decides how it is shared.
@@ -246,14 +225,15 @@ impl Machine {
     }
 
     /// Refuses a claim if the lock, as it is used at the moment, is shared in another way.
-    pub(super) fn is_shared_otherwise(&self, lock: &Lock, mode: Mode) -> Option<Refusal> {
+    pub(super) fn check_sharing(&self, lock: Ref<Lock>, mode: Mode) -> Result<(), Refusal> {
+        let lock = self.locks.at(lock);
         if !self.queues.is_used(lock) {
-            return None;
+            return Ok(());
         }
         match (self.locks.capacity(lock), mode) {
-            (Some(now), Mode::Permits { capacity, .. }) if now == capacity => None,
-            (Some(capacity), _) => Some(Refusal::HasCapacity { capacity }),
-            (None, Mode::Permits { .. }) => Some(Refusal::NoPermits),
+            (Some(now), Mode::Permits { capacity, .. }) if now == capacity => Ok(()),
+            (Some(capacity), _) => Err(Refusal::HasCapacity { capacity }),
+            (None, Mode::Permits { .. }) => Err(Refusal::NoPermits),
             (
                 None,
                 Mode::Exclusive
@@ -262,7 +242,7 @@ impl Machine {
                 | Mode::ConcurrentRead
                 | Mode::ConcurrentWrite
                 | Mode::ProtectedWrite,
-            ) => None,
+            ) => Ok(()),
         }
     }
 
@@ -273,19 +253,14 @@ impl Machine {
         key: &Key,
         capacity: u32,
         events: &mut Vec<Event>,
-    ) -> Answer {
-        if let Some(at) = self.locks.named(zone, key.as_bytes()) {
-            self.settle(at, events);
-        }
-        let at = match self.lock_with_permits(zone, key) {
-            Ok(at) => at,
-            Err(refusal) => return Answer::Refused(refusal),
-        };
+    ) -> Result<Answer, Refusal> {
+        self.settle(zone, key, events);
+        let at = self.lock_with_permits(zone, key)?;
         self.locks.set_capacity(at, capacity);
         self.budget.allow_one();
         self.woken.push_back(at);
         self.wake(false, events);
-        Answer::Resized { capacity }
+        Ok(Answer::Resized { capacity })
     }
 
     /// A lock that is in use and shared by permits.
@@ -303,40 +278,15 @@ impl Machine {
         parts: &Parts,
         events: &mut Vec<Event>,
     ) -> Vec<Option<Ref<Lock>>> {
-        let mut found = Vec::with_capacity(parts.count());
-        for part in parts.iter() {
-            let at = self.locks.named(zone, part.key.as_bytes());
-            if let Some(at) = at {
-                self.settle(at, events);
-            }
-            found.push(at);
-        }
+        let found = parts
+            .iter()
+            .map(|part| self.settle(zone, &part.key, events));
+        let mut found: Vec<Option<Ref<Lock>>> = found.collect();
         // Updating one lock may have removed the record of another.
         for at in &mut found {
             *at = at.filter(|at| self.locks.peek(*at).is_some());
         }
         found
-    }
-
-    fn terms(
-        &self,
-        (command, user): (&Command, Option<Ref<User>>),
-        acquire: &Acquire,
-        from: RequestSource,
-    ) -> Terms {
-        Terms {
-            zone: command.zone,
-            life: acquire.life,
-            deadline: None,
-            holder: (*self.holder_to_keep(command, acquire, from.session())).into(),
-            session: from.session(),
-            request: from.request(),
-            told: self.told(acquire.life, from, command.command_id),
-            reentrant: acquire.reentrant,
-            delay_ms: u16::try_from(acquire.delay_ms).unwrap_or(u16::MAX),
-            user,
-            is_reserved: false,
-        }
     }
 
     pub(super) fn exceeded(&self, zone: ZoneId, keys: usize, free: bool) -> Option<Limited> {
@@ -382,12 +332,9 @@ impl Machine {
         all: bool,
         from: RequestSource,
         events: &mut Vec<Event>,
-    ) -> Answer {
+    ) -> Result<Answer, Refusal> {
         let is_known = !matches!(from, RequestSource::Anonymous);
-        let released = match self.judge_release((zone, key, fence), all, is_known) {
-            Ok(released) => released,
-            Err(refusal) => return Answer::Refused(refusal),
-        };
+        let released = self.judge_release((zone, key, fence), all, is_known)?;
         let (already, entered) = match released {
             Released::Already(None) => (true, 0),
             Released::Already(Some(dead)) => {
@@ -409,11 +356,11 @@ impl Machine {
                 (false, 0)
             }
         };
-        Answer::Released {
+        Ok(Answer::Released {
             fence,
             already,
             entered: entered.into(),
-        }
+        })
     }
 
     /// What a release would end, without changing anything.
@@ -448,18 +395,15 @@ impl Machine {
         id: TicketId,
         from: RequestSource,
         events: &mut Vec<Event>,
-    ) -> Answer {
+    ) -> Result<Answer, Refusal> {
         if let Some(at) = self.tickets.named(zone, &id) {
             self.still_waits(at, events);
         }
-        let at = match self.ticket_to_cancel(zone, id, from.session()) {
-            Ok(at) => at,
-            Err(refusal) => return Answer::Refused(refusal),
-        };
+        let at = self.ticket_to_cancel(zone, id, from.session())?;
         self.end_ticket(at, Refusal::Cancelled, events);
         self.budget.allow_one();
         self.wake(false, events);
-        Answer::Cancelled { ticket: id }
+        Ok(Answer::Cancelled { ticket: id })
     }
 
     /// A waiting ticket. Only a session itself can cancel its tickets.
@@ -483,23 +427,20 @@ impl Machine {
         (zone, id): (ZoneId, TicketId),
         command_id: CommandId,
         events: &mut Vec<Event>,
-    ) -> Answer {
-        let Some(at) = self.hear_again((zone, id), command_id, events) else {
-            return Answer::Refused(Refusal::NoSuchTicket);
-        };
+    ) -> Result<Answer, Refusal> {
+        let at = self
+            .hear_again((zone, id), command_id, events)
+            .ok_or(Refusal::NoSuchTicket)?;
         let ticket = self.tickets.at(at);
         if ticket.offered && !ticket.has_caller_at(command_id.node) {
-            return Answer::Offered { ticket: id }; // its client left since
+            return Ok(Answer::Offered { ticket: id }); // its client left since
         }
         if ticket.offered {
             let answer = self.grant_ticket(at, events);
             self.wake(false, events);
-            return answer;
+            return Ok(answer);
         }
-        Answer::Queued {
-            ticket: id,
-            position: self.position(ticket),
-        }
+        Ok(self.queued(ticket))
     }
 }
 
@@ -517,18 +458,6 @@ pub(super) enum Released {
 pub(super) fn capped(limit: usize, quota: Option<u64>) -> usize {
     let quota = quota.and_then(|quota| usize::try_from(quota).ok());
     quota.map_or(limit, |quota| quota.min(limit))
-}
-
-fn requester_of(from: RequestSource, at: Ref<Ticket>) -> Requester {
-    match from {
-        RequestSource::Anonymous => Requester::Anonymous,
-        RequestSource::Key(request) => Requester::Key(request),
-        RequestSource::Session(session, seq) => Requester::Session {
-            session,
-            seq,
-            beside: Link::alone(at),
-        },
-    }
 }
 
 /// No holder would lose a lock.

@@ -9,12 +9,15 @@ use super::state::QueueEntry;
 use super::table::{Ref, Table};
 use crate::hash::hash64;
 
+type Entries = Table<QueueEntry>;
+type EntryRef = Ref<QueueEntry>;
+
 /// The links of an entry in the tree of its queue.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Node {
-    above: Option<Ref<QueueEntry>>,
-    before: Option<Ref<QueueEntry>>,
-    after: Option<Ref<QueueEntry>>,
+    above: Option<EntryRef>,
+    before: Option<EntryRef>,
+    after: Option<EntryRef>,
     /// The size of the subtree, including this entry.
     count: u32,
 }
@@ -46,14 +49,14 @@ impl Node {
         }
     }
 
-    const fn below(&self, side: Side) -> Option<Ref<QueueEntry>> {
+    const fn below(&self, side: Side) -> Option<EntryRef> {
         match side {
             Side::Before => self.before,
             Side::After => self.after,
         }
     }
 
-    const fn below_mut(&mut self, side: Side) -> &mut Option<Ref<QueueEntry>> {
+    const fn below_mut(&mut self, side: Side) -> &mut Option<EntryRef> {
         match side {
             Side::Before => &mut self.before,
             Side::After => &mut self.after,
@@ -62,21 +65,17 @@ impl Node {
 }
 
 /// The tree priority of an entry. The higher one is above.
-fn weight(at: Ref<QueueEntry>) -> u64 {
+fn weight(at: EntryRef) -> u64 {
     hash64(&at.raw().to_le_bytes())
 }
 
 /// The number of entries in the tree below `root`.
-pub(super) fn count(entries: &Table<QueueEntry>, root: Option<Ref<QueueEntry>>) -> u32 {
+pub(super) fn count(entries: &Entries, root: Option<EntryRef>) -> u32 {
     root.map_or(0, |root| entries.at(root).node.count)
 }
 
 /// The entry with this many entries before it.
-pub(super) fn nth(
-    entries: &Table<QueueEntry>,
-    root: Option<Ref<QueueEntry>>,
-    number: u32,
-) -> Option<Ref<QueueEntry>> {
+pub(super) fn nth(entries: &Entries, root: Option<EntryRef>, number: u32) -> Option<EntryRef> {
     let (mut at, mut left) = (root?, number);
     loop {
         let node = entries.at(at).node;
@@ -93,7 +92,7 @@ pub(super) fn nth(
 }
 
 /// The number of entries before this one.
-pub(super) fn rank(entries: &Table<QueueEntry>, at: Ref<QueueEntry>) -> u32 {
+pub(super) fn rank(entries: &Entries, at: EntryRef) -> u32 {
     let mut node = entries.at(at).node;
     let mut before = count(entries, node.before);
     let mut here = at;
@@ -108,15 +107,11 @@ pub(super) fn rank(entries: &Table<QueueEntry>, at: Ref<QueueEntry>) -> u32 {
 }
 
 /// The next entry on one side.
-pub(super) fn beside(
-    entries: &Table<QueueEntry>,
-    at: Ref<QueueEntry>,
-    side: Side,
-) -> Option<Ref<QueueEntry>> {
+pub(super) fn beside(entries: &Entries, at: EntryRef, side: Side) -> Option<EntryRef> {
     let mut node = entries.at(at).node;
     if let Some(below) = node.below(side) {
         let other = side.other();
-        let down = |at: &Ref<QueueEntry>| entries.at(*at).node.below(other);
+        let down = |at: &EntryRef| entries.at(*at).node.below(other);
         return core::iter::successors(Some(below), down).last();
     }
     let mut here = at;
@@ -133,10 +128,10 @@ pub(super) fn beside(
 /// The last entry for which `is_before` is true. It must be true for all entries up to some point,
 /// and false after it.
 pub(super) fn last(
-    entries: &Table<QueueEntry>,
-    root: Option<Ref<QueueEntry>>,
+    entries: &Entries,
+    root: Option<EntryRef>,
     is_before: impl Fn(&QueueEntry) -> bool,
-) -> Option<Ref<QueueEntry>> {
+) -> Option<EntryRef> {
     let (mut next, mut found) = (root, None);
     while let Some(at) = next {
         let entry = entries.at(at);
@@ -152,11 +147,11 @@ pub(super) fn last(
 
 /// Inserts an entry after those for which `is_before` is true. Returns the root.
 pub(super) fn insert(
-    entries: &mut Table<QueueEntry>,
-    root: Option<Ref<QueueEntry>>,
-    new: Ref<QueueEntry>,
+    entries: &mut Entries,
+    root: Option<EntryRef>,
+    new: EntryRef,
     is_before: impl Fn(&QueueEntry) -> bool,
-) -> Ref<QueueEntry> {
+) -> EntryRef {
     let Some(root) = root else {
         return new;
     };
@@ -184,11 +179,7 @@ pub(super) fn insert(
 }
 
 /// Removes an entry from the tree. Returns the root of the rest.
-pub(super) fn remove(
-    entries: &mut Table<QueueEntry>,
-    root: Ref<QueueEntry>,
-    at: Ref<QueueEntry>,
-) -> Option<Ref<QueueEntry>> {
+pub(super) fn remove(entries: &mut Entries, root: EntryRef, at: EntryRef) -> Option<EntryRef> {
     let mut root = root;
     loop {
         let node = entries.at(at).node;
@@ -213,18 +204,14 @@ pub(super) fn remove(
 }
 
 /// The root after a rotation lifted `lifted`, which is the root itself if nothing is above it.
-fn top(
-    entries: &Table<QueueEntry>,
-    root: Ref<QueueEntry>,
-    lifted: Ref<QueueEntry>,
-) -> Ref<QueueEntry> {
+fn top(entries: &Entries, root: EntryRef, lifted: EntryRef) -> EntryRef {
     match entries.at(lifted).node.above {
         Some(_) => root,
         None => lifted,
     }
 }
 
-fn side_of(entries: &Table<QueueEntry>, above: Ref<QueueEntry>, at: Ref<QueueEntry>) -> Side {
+fn side_of(entries: &Entries, above: EntryRef, at: EntryRef) -> Side {
     if entries.at(above).node.before == Some(at) {
         Side::Before
     } else {
@@ -233,12 +220,7 @@ fn side_of(entries: &Table<QueueEntry>, above: Ref<QueueEntry>, at: Ref<QueueEnt
 }
 
 /// Links an entry, or nothing, below another one.
-fn hang(
-    entries: &mut Table<QueueEntry>,
-    above: Ref<QueueEntry>,
-    side: Side,
-    below: Option<Ref<QueueEntry>>,
-) {
+fn hang(entries: &mut Entries, above: EntryRef, side: Side, below: Option<EntryRef>) {
     *entries.at_mut(above).node.below_mut(side) = below;
     if let Some(below) = below {
         entries.at_mut(below).node.above = Some(above);
@@ -246,7 +228,7 @@ fn hang(
 }
 
 /// Rotates an entry with its parent. The order of the queue does not change.
-fn lift(entries: &mut Table<QueueEntry>, at: Ref<QueueEntry>) {
+fn lift(entries: &mut Entries, at: EntryRef) {
     let Some(above) = entries.at(at).node.above else {
         return;
     };
@@ -269,13 +251,13 @@ fn lift(entries: &mut Table<QueueEntry>, at: Ref<QueueEntry>) {
 }
 
 /// Whether the sizes, links and priorities below `root` are correct.
-pub(super) fn is_sound(entries: &Table<QueueEntry>, root: Option<Ref<QueueEntry>>) -> bool {
+pub(super) fn is_sound(entries: &Entries, root: Option<EntryRef>) -> bool {
     let mut next = nth(entries, root, 0);
     let mut passed = 0;
     while let Some(at) = next {
         let node = entries.at(at).node;
         let below = [node.before, node.after].into_iter().flatten();
-        let is_heavier = |below: Ref<QueueEntry>| {
+        let is_heavier = |below: EntryRef| {
             entries.at(below).node.above == Some(at) && weight(below) <= weight(at)
         };
         let counted = count(entries, node.before) + count(entries, node.after) + 1;

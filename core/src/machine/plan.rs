@@ -5,7 +5,6 @@ use super::answer::Refusal;
 use super::command::Acquire;
 use super::deadlock::NewClaim;
 use super::hold::Wanted;
-use super::holder_counts::PackedMode;
 use super::parts::Parts;
 use super::queue_key::QueueKey;
 use super::state::{Lock, Session};
@@ -65,16 +64,9 @@ impl Machine {
         if self.shared.access(zone) != Access::Open {
             return Err(Refusal::ZoneClosed);
         }
-        if let Some(refusal) = self.is_kept_out(zone, &acquire.parts, &acquire.tolerates) {
-            return Err(refusal);
-        }
-        let mut parts = found.iter().zip(acquire.parts.iter());
-        let otherwise = parts.find_map(|(at, part)| {
-            let lock = self.locks.at((*at)?);
-            self.is_shared_otherwise(lock, part.mode)
-        });
-        if let Some(refusal) = otherwise {
-            return Err(refusal);
+        self.check_taints(zone, &acquire.parts, &acquire.tolerates)?;
+        for (lock, part) in found.iter().zip(acquire.parts.iter()) {
+            lock.map_or(Ok(()), |lock| self.check_sharing(lock, part.mode))?;
         }
         if let Some(parts) = self.first_free(queue_key, acquire, found) {
             return Ok(Judged::One(parts));
@@ -89,10 +81,8 @@ impl Machine {
         if let Some(what) = self.exceeded(zone, acquire.parts.count(), free) {
             return Err(Refusal::Quota { what });
         }
-        let allowance = self.allowance(zone, claim.user);
-        let refusal = allowance.and_then(|of| of.refusal(&acquire.parts, acquire.locks_counted()));
-        if let Some(refusal) = refusal {
-            return Err(refusal);
+        if let Some(allowance) = self.allowance(zone, claim.user) {
+            allowance.check(&acquire.parts, acquire.locks_counted())?;
         }
         if free {
             return Ok(Judged::Free);
@@ -115,12 +105,6 @@ impl Machine {
 /// The locks of a claim that are held or waited for, with the requested modes.
 pub(super) fn known(found: &[Option<Ref<Lock>>], parts: &Parts) -> Vec<Wanted> {
     let parts = found.iter().zip(parts.iter());
-    let known = parts.filter_map(|(at, part)| {
-        Some(Wanted {
-            lock: (*at)?,
-            packed_mode: PackedMode::of(part.mode),
-            old: None,
-        })
-    });
+    let known = parts.filter_map(|(at, part)| Some(Wanted::new((*at)?, part.mode)));
     known.collect()
 }

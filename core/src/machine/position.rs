@@ -1,6 +1,5 @@
 //! The positions of waiting claims.
 
-use super::order::{self, Side};
 use super::state::{QueueEntry, Ticket};
 use super::table::Ref;
 use super::view::WaiterView;
@@ -36,7 +35,7 @@ impl Machine {
         id: TicketId,
         now: ClusterTime,
     ) -> Option<PlaceView> {
-        let ticket = self.tickets.at(self.tickets.named(zone, &id)?);
+        let ticket = self.tickets.get(zone, &id)?;
         let eta_ms = self.eta(ticket, now).map(super::hold::millis);
         let place = self.place_moved(zone, id, now)?;
         Some(PlaceView { eta_ms, ..place })
@@ -50,11 +49,8 @@ impl Machine {
         id: TicketId,
         now: ClusterTime,
     ) -> Option<PlaceView> {
-        let ticket = self.tickets.at(self.tickets.named(zone, &id)?);
-        if !self.is_ticket_alive(ticket) {
-            return None;
-        }
-        Some(PlaceView {
+        let ticket = self.tickets.get(zone, &id)?;
+        self.is_ticket_alive(ticket).then(|| PlaceView {
             ticket: id,
             position: self.stands(ticket),
             ahead: if ticket.offered {
@@ -68,7 +64,7 @@ impl Machine {
 
     /// Returns only the position.
     pub(crate) fn stands_at(&self, zone: ZoneId, id: TicketId) -> Option<u64> {
-        let ticket = self.tickets.at(self.tickets.named(zone, &id)?);
+        let ticket = self.tickets.get(zone, &id)?;
         self.is_ticket_alive(ticket).then(|| self.stands(ticket))
     }
 
@@ -89,17 +85,16 @@ impl Machine {
     /// The nearest claims before this one, in all of its queues.
     fn ahead_of(&self, ticket: &Ticket, now: ClusterTime) -> Vec<WaiterView> {
         let mut ahead = BTreeMap::new();
-        let rank = |at| order::rank(self.queues.entries(), at);
         let mut entries: Vec<(Ref<QueueEntry>, &QueueEntry)> =
             self.queues.entries_of(ticket).collect();
         if ticket.wants_any() {
             // Claims in the other queues do not delay it.
-            entries.sort_by_key(|(at, _)| rank(*at));
+            entries.sort_by_key(|(at, _)| self.queues.rank(*at));
             entries.truncate(1);
         }
         for (at, place) in entries {
             let lock = self.locks.at(self.queues.at(place.queue).lock);
-            let before = |at| order::beside(self.queues.entries(), at, Side::Before);
+            let before = |at| self.queues.before(at);
             let nearest = successors(before(at), |at| before(*at)).take(AHEAD_SHOWN_MAX);
             for place in nearest.map(|at| self.queues.entry(at)) {
                 let other = self.tickets.at(place.ticket);
@@ -124,7 +119,7 @@ impl Machine {
             // The present holder may keep the lock longer than usual. The claims in between still
             // need their full time.
             let present = pace.saturating_sub(now.since(newest));
-            Some(present + pace * order::rank(self.queues.entries(), at))
+            Some(present + pace * self.queues.rank(at))
         });
         let waits = entries.collect::<Option<Vec<Duration>>>()?.into_iter();
         if ticket.wants_any() {

@@ -1,6 +1,6 @@
 //! The order in which waiting claims are served (rule 35).
 
-use super::state::{Ticket, TicketAction};
+use super::state::{Ticket};
 use crate::ids::TicketId;
 use crate::limits::{PRIORITY_MAX, PRIORITY_STEP};
 use crate::time::ClusterTime;
@@ -73,11 +73,9 @@ impl Ticket {
 
     /// Its turn while it has a client.
     pub(super) fn own_queue_key(&self) -> QueueKey {
-        match self.action {
-            TicketAction::Take { priority, .. } => {
-                QueueKey::of_claim(self.since, priority, self.id)
-            }
-            TicketAction::Convert(_) => QueueKey::of_conversion(self.since, self.id),
+        match self.options() {
+            Some(options) => QueueKey::of_claim(self.since, options.priority, self.id),
+            None => QueueKey::of_conversion(self.since, self.id),
         }
     }
 }

@@ -9,6 +9,7 @@ use crate::config::{Enforcement, UserLimits, UserQuota, command};
 use crate::ids::ZoneId;
 use alloc::boxed::Box;
 use alloc::string::String;
+use core::num::NonZeroU32;
 
 /// A user that already has as many locks as allowed.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -36,18 +37,16 @@ pub(super) struct Allowance<'a> {
 
 impl Allowance<'_> {
     /// Refuses a claim that would give the user `wanted` of these locks, if that is too many.
-    pub(super) fn refusal(&self, parts: &Parts, wanted: usize) -> Option<Refusal> {
-        let quotas = parts
-            .iter()
-            .map(|part| self.limits.of(Some(part.key.as_bytes())));
-        let max = quotas.fold(UserQuota::NONE, UserQuota::and).locks?;
-        let has_room = u32::try_from(self.has + wanted).is_ok_and(|locks| locks <= max.get());
-        let full = || UserFull {
-            user: self.user.into(),
-            zone: self.zone.into(),
-            max: max.get(),
+    pub(super) fn check(&self, parts: &Parts, wanted: usize) -> Result<(), Refusal> {
+        let keys = parts.iter().map(|part| part.key.as_bytes());
+        let quotas = keys.map(|key| self.limits.of(Some(key)));
+        let max = quotas.fold(UserQuota::NONE, UserQuota::and).locks;
+        let has_room = |max| u32::try_from(self.has + wanted).is_ok_and(|locks| locks <= max);
+        let Some(max) = max.map(NonZeroU32::get).filter(|max| !has_room(*max)) else {
+            return Ok(());
         };
-        (!has_room).then(|| Refusal::UserFull(Box::new(full())))
+        let (user, zone) = (self.user.into(), self.zone.into());
+        Err(Refusal::UserFull(Box::new(UserFull { user, zone, max })))
     }
 }
 
@@ -64,10 +63,7 @@ impl Machine {
         match client {
             Client::None => false,
             Client::Key(id) => {
-                let known = self
-                    .requests
-                    .named(zone, &id)
-                    .map(|at| self.requests.at(at));
+                let known = self.requests.get(zone, &id);
                 known.is_some_and(|known| known.forget_at > self.stamp)
             }
             Client::Session { id, seq, .. } => {
@@ -87,12 +83,12 @@ impl Machine {
         if !is_enforced || name.is_empty() || !rights.limit_locks() {
             return None;
         }
-        let has = self.users.named(zone, user);
+
         Some(Allowance {
             user: name,
             zone: self.shared.zones().get(&zone).map_or("", |zone| &zone.name),
             limits: rights.limits(name, zone),
-            has: has.map_or(0, |at| self.users.at(at).locks),
+            has: self.users.get(zone, user).map_or(0, |user| user.locks),
         })
     }
 
@@ -102,10 +98,10 @@ impl Machine {
         let zone = command.zone;
         if let Operation::Acquire(acquire) = &command.operation {
             let allowance = self.allowance(zone, &command.principal);
-            let refusal =
-                allowance.and_then(|of| of.refusal(&acquire.parts, acquire.locks_counted()));
+            let allowed = allowance.map(|of| of.check(&acquire.parts, acquire.locks_counted()));
             let free = acquire.wait_ms == 0;
-            refusal.is_some() || self.exceeded(zone, acquire.parts.count(), free).is_some()
+            matches!(allowed, Some(Err(_)))
+                || self.exceeded(zone, acquire.parts.count(), free).is_some()
         } else if let Operation::Convert(convert) = &command.operation {
             let parts = convert.parts.count();
             convert.wait_ms > 0 && self.exceeded(zone, parts, false).is_some()

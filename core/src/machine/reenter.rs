@@ -10,13 +10,12 @@
 //! request number or a request key. Otherwise a retry would undo two.
 
 use super::Machine;
-use super::answer::{Answer, Blocker, Event, Refusal, Table as Limited};
+use super::answer::{Blocker, Event, Refusal, Table as Limited};
 use super::command::Acquire;
-use super::dedup::RequestSource;
 use super::holder_counts::{PackedMode, covers};
 use super::level::Level;
 use super::parts::Parts;
-use super::state::{Grant, Hold, Lock, Outcome, Session, Ticket};
+use super::state::{Grant, Hold, Lock, Session, Ticket};
 use super::table::Ref;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -62,48 +61,19 @@ impl Machine {
         })
     }
 
-    /// Answers a re-entrant claim if its session already holds some of the keys by a re-entrant
-    /// grant.
-    pub(super) fn reenter(
-        &mut self,
-        found: &[Option<Ref<Lock>>],
-        acquire: &Acquire,
-        from: RequestSource,
-    ) -> Option<(Answer, Option<Outcome>)> {
-        let again = self.again_of(from.session()?, found, &acquire.parts)?;
-        let delay_ms = u16::try_from(acquire.delay_ms).unwrap_or(u16::MAX);
-        Some(match self.enter(again, &acquire.parts, delay_ms) {
-            Ok(grant) => {
-                let fence = self.grants.at(grant).fence;
-                let answer = self.describe(grant, self.parts_held(grant), false);
-                (Answer::Granted(answer), Some(Outcome::Granted { fence }))
-            }
-            Err(refusal) => (Answer::Refused(refusal), None),
-        })
-    }
-
-    /// Like [`Self::again`], for a claim.
-    fn again_of(
-        &self,
-        session: Ref<Session>,
-        found: &[Option<Ref<Lock>>],
-        parts: &Parts,
-    ) -> Option<Reentry> {
-        let shares = parts.iter().map(|part| PackedMode::of(part.mode));
-        let wanted: Vec<_> = found.iter().copied().zip(shares).collect();
-        self.again(session, &wanted)
-    }
-
     /// Decides a re-entrant claim if its session already holds some of the keys by a re-entrant
     /// grant. Returns the grant that it would enter. Changes nothing.
     pub(super) fn judge_reentry(
         &self,
-        session: Ref<Session>,
+        session: Option<Ref<Session>>,
         found: &[Option<Ref<Lock>>],
-        parts: &Parts,
+        acquire: &Acquire,
     ) -> Option<Result<Ref<Grant>, Refusal>> {
-        let again = self.again_of(session, found, parts)?;
-        Some(self.judge_entry(again, parts))
+        let session = session.filter(|_| acquire.reentrant)?;
+        let shares = acquire.parts.iter().map(|part| PackedMode::of(part.mode));
+        let wanted: Vec<_> = found.iter().copied().zip(shares).collect();
+        let again = self.again(session, &wanted)?;
+        Some(self.judge_entry(again, &acquire.parts))
     }
 
     /// For a re-entrant ticket that is first in all of its queues: how much of the wanted locks its
@@ -127,7 +97,7 @@ impl Machine {
     pub(super) fn let_in_next(&mut self, lock: Ref<Lock>) {
         let queue_at = self.locks.at(lock).queue;
         let front = queue_at.and_then(|at| self.queues.front(self.queues.at(at)));
-        let front = front.map(|at| self.tickets.at(self.queues.entry(at).ticket));
+        let front = front.map(|at| self.ticket_at(at));
         let comes_again = front.is_some_and(|ticket| self.again_in_front(ticket).is_some());
         if let Some(queue) = queue_at.filter(|_| comes_again) {
             self.defer(queue);
@@ -144,8 +114,9 @@ impl Machine {
     ) {
         let ticket = self.tickets.at(at);
         let (asked, delay_ms) = (self.parts_wanted(ticket), ticket.delay_ms());
-        match self.enter(again, &asked, delay_ms) {
+        match self.judge_entry(again, &asked) {
             Ok(grant) => {
+                self.enter(grant, delay_ms);
                 let ticket = self.leave(at);
                 self.end_granted((ticket.id, &ticket.requester), grant, events);
             }
@@ -155,13 +126,7 @@ impl Machine {
 
     /// Enters a grant once more. The grant's lock delay becomes the longest one of its claims,
     /// because each of them may still be working when the grant is lost.
-    fn enter(
-        &mut self,
-        again: Reentry,
-        asked: &Parts,
-        delay_ms: u16,
-    ) -> Result<Ref<Grant>, Refusal> {
-        let at = self.judge_entry(again, asked)?;
+    pub(super) fn enter(&mut self, at: Ref<Grant>, delay_ms: u16) {
         let counts = self.level >= Level::IN_TIME;
         self.grants.change(at, |grant| {
             grant.entered += 1;
@@ -169,7 +134,6 @@ impl Machine {
                 grant.delay_ms = grant.delay_ms.max(delay_ms);
             }
         });
-        Ok(at)
     }
 
     /// Returns the grant that a session may enter once more. Changes nothing.

@@ -30,13 +30,8 @@ impl Machine {
     /// The same for a renewal or keep-alive in an entry with the time `clock`. Only one that names a ttl
     /// is checked again. The others add a ttl that was allowed, and must not be late (rule 22).
     pub(super) fn is_renewal_outdated(&self, command: &Command, clock: ClusterTime) -> bool {
-        let names_ttl = matches!(
-            command.operation,
-            Operation::Renew {
-                ttl_ms: Some(_),
-                ..
-            }
-        );
+        let names_ttl =
+            matches!(command.operation, Operation::Renew { ttl_ms, .. } if ttl_ms.is_some());
         let checked = command.validity.checked.filter(|_| names_ttl);
         command.validity.until < clock || checked.is_some_and(|by| self.has_new_rights(by))
     }

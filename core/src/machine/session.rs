@@ -49,22 +49,15 @@ impl Machine {
         identifier: &Bytes,
         (threads, grace_ms): (bool, Option<u64>),
         events: &mut Vec<Event>,
-    ) -> Answer {
+    ) -> Result<Answer, Refusal> {
         let zone = command.zone;
-        match self.judge_session(command, identifier) {
-            Ok(None) => {}
-            Ok(Some(dead)) => self.end_session(dead, Ending::Expired, events),
-            Err(refusal) => return Answer::Refused(refusal),
+        if let Some(dead) = self.judge_session(command, identifier)? {
+            self.end_session(dead, Ending::Expired, events);
         }
         let id = origin.session();
         let deadline = self.stamp.plus(Duration::from_millis(ttl_ms));
-        let connections = |grace_ms| {
-            Box::new(SessionConnections::new(
-                grace_ms,
-                command.command_id,
-                deadline,
-            ))
-        };
+        let connections =
+            |grace_ms| SessionConnections::new(grace_ms, command.command_id, deadline);
         self.sessions.insert(Session {
             id,
             zone,
@@ -77,14 +70,14 @@ impl Machine {
             grants: None,
             tickets: None,
             taken: Vec::new(),
-            connections: grace_ms.map(connections),
+            connections: grace_ms.map(connections).map(Box::new),
             threads,
             ending: None,
         });
-        Answer::SessionOpened {
+        Ok(Answer::SessionOpened {
             session: id,
             ttl_ms,
-        }
+        })
     }
 
     /// Decides whether a session can be opened. Returns the expired session that still has the same
@@ -95,9 +88,8 @@ impl Machine {
         identifier: &[u8],
     ) -> Result<Option<Ref<Session>>, Refusal> {
         let zone = command.zone;
-        let namesake = self
-            .sessions
-            .namesake((zone, self.owner(command)), identifier);
+        let owner = self.owner(command);
+        let namesake = self.sessions.namesake((zone, owner), identifier);
         if namesake.is_some_and(|at| self.is_session_alive(at)) {
             return Err(Refusal::IdentifierInUse);
         }
@@ -129,14 +121,12 @@ impl Machine {
         zone: ZoneId,
         id: SessionId,
         events: &mut Vec<Event>,
-    ) -> Answer {
-        let Some(at) = self.session_of(zone, id) else {
-            return Answer::Refused(self.why_gone(zone, id));
-        };
+    ) -> Result<Answer, Refusal> {
+        let at = self.living_session(zone, id)?;
         self.budget.allow_one();
         self.lose_overdue(at, events);
         self.end_session(at, Ending::Closed, events);
-        Answer::SessionClosed { session: id }
+        Ok(Answer::SessionClosed { session: id })
     }
 
     /// Ends a session: it can no longer be found, and all that it had is no longer valid. This
@@ -169,16 +159,12 @@ impl Machine {
                 self.work.push_back(Work::Session(at));
                 return;
             }
-            match (grant, ticket) {
-                (Some(grant), _) => {
-                    self.spend(self.grants.keys_held(grant));
-                    self.lose(grant, events);
-                }
-                (None, Some(ticket)) => {
-                    self.spend(self.keys_wanted(ticket));
-                    self.fail(ticket, events);
-                }
-                (None, None) => return,
+            if let Some(grant) = grant {
+                self.spend(self.grants.keys_held(grant));
+                self.lose(grant, events);
+            } else if let Some(ticket) = ticket {
+                self.spend(self.keys_wanted(ticket));
+                self.fail(ticket, events);
             }
             self.wake(false, events);
         }
@@ -188,35 +174,33 @@ impl Machine {
     /// deadline counts from `clock`, the time of its own entry. It is never answered from the
     /// stored answers (rule 15).
     pub(super) fn renew(&mut self, command: &Command, clock: ClusterTime) -> Answer {
-        if let Operation::Renew { key, fence, ttl_ms } = &command.operation {
+        let renewed = if let Operation::Renew { key, fence, ttl_ms } = &command.operation {
             let follows = command.validity.follows;
             self.renew_lease((command.zone, key, *fence), *ttl_ms, follows, clock)
         } else if let Operation::KeepAlive { session } = &command.operation {
             self.keep_alive(command, *session, clock)
         } else {
             panic!("only renewals go before the clock")
-        }
+        };
+        renewed.unwrap_or_else(Answer::Refused)
     }
 
     /// When a lease ends if it is not renewed.
     pub(crate) fn lease_end(&self, zone: ZoneId, key: &Key, fence: Fence) -> Option<ClusterTime> {
-        let at = self.judge_renewal(zone, key, fence).ok()?;
-        match self.grants.at(at).expiry()? {
-            Expiry::Lease { deadline, .. } => Some(*deadline),
-            Expiry::Session { .. } | Expiry::Static { .. } => None,
-        }
+        let (_, deadline, _) = self.judge_renewal(zone, key, fence).ok()?;
+        Some(deadline)
     }
 
-    /// Returns the lease that a renewal extends. Changes nothing.
+    /// Returns the lease that a renewal extends, with its end and its ttl. Changes nothing.
     pub(super) fn judge_renewal(
         &self,
         zone: ZoneId,
         key: &Key,
         fence: Fence,
-    ) -> Result<Ref<Grant>, Refusal> {
+    ) -> Result<(Ref<Grant>, ClusterTime, u32), Refusal> {
         let at = self.living_grant(zone, key, fence)?;
         match self.grants.at(at).expiry() {
-            Some(Expiry::Lease { .. }) => Ok(at),
+            Some(Expiry::Lease { deadline, ttl_ms }) => Ok((at, *deadline, *ttl_ms)),
             Some(Expiry::Session { .. } | Expiry::Static { .. }) | None => Err(Refusal::NotLeased),
         }
     }
@@ -227,42 +211,33 @@ impl Machine {
         ttl_ms: Option<u64>,
         follows: Option<ClusterTime>,
         clock: ClusterTime,
-    ) -> Answer {
-        let at = match self.judge_renewal(zone, key, fence) {
-            Ok(at) => at,
-            Err(refusal) => return Answer::Refused(refusal),
-        };
-        let grant = self.grants.at(at);
-        let revoked_until = grant.revoked_until();
-        let Some(Expiry::Lease {
-            deadline,
-            ttl_ms: ttl,
-        }) = grant.expiry()
-        else {
-            return Answer::Refused(Refusal::NotLeased);
-        };
-        let new = ttl_ms.map_or(*ttl, |new| u32::try_from(new).unwrap_or(u32::MAX));
+    ) -> Result<Answer, Refusal> {
+        let (at, deadline, ttl) = self.judge_renewal(zone, key, fence)?;
+        let revoked_until = self.grants.at(at).revoked_until();
+        let new = ttl_ms.map_or(ttl, |new| u32::try_from(new).unwrap_or(u32::MAX));
         let ttl_ms = u64::from(new);
         let until = clock.plus(Duration::from_millis(ttl_ms));
         // Another renewal extended the lease further in the meantime. The holder keeps that longer
         // time.
-        let is_late = until < *deadline && follows.is_some_and(|known| known != *deadline);
+        let is_late = until < deadline && follows.is_some_and(|known| known != deadline);
         if !is_late {
             self.grants.change(at, |grant| grant.renew(until, new));
         }
         let revoked_ms = revoked_until.map(|until| millis(until.since(clock)));
-        Answer::Renewed {
+        Ok(Answer::Renewed {
             fence,
             ttl_ms: ttl_ms.min(revoked_ms.unwrap_or(u64::MAX)),
             revoked_ms,
-        }
+        })
     }
 
-    fn keep_alive(&mut self, command: &Command, id: SessionId, clock: ClusterTime) -> Answer {
-        let zone = command.zone;
-        let Some(at) = self.session_of(zone, id) else {
-            return Answer::Refused(self.why_gone(zone, id));
-        };
+    fn keep_alive(
+        &mut self,
+        command: &Command,
+        id: SessionId,
+        clock: ClusterTime,
+    ) -> Result<Answer, Refusal> {
+        let at = self.living_session(command.zone, id)?;
         let ttl_ms = u64::from(self.sessions.at(at).ttl_ms);
         let until = clock.plus(Duration::from_millis(ttl_ms));
         self.sessions.change(at, |session| {
@@ -273,10 +248,10 @@ impl Machine {
         });
         // Less than the ttl if the server has reported in the meantime that it lost the connection.
         let ttl_ms = ttl_ms.min(millis(self.sessions.at(at).deadline.since(clock)));
-        Answer::KeptAlive {
+        Ok(Answer::KeptAlive {
             session: id,
             ttl_ms,
             taken: self.taken_of(at, clock),
-        }
+        })
     }
 }

@@ -53,11 +53,10 @@ impl Machine {
     ) -> impl Iterator<Item = TicketId> {
         let all = self.tickets.iter().map(|(_, ticket)| ticket);
         all.filter(move |ticket| {
-            let mut wanted = self.wanted_by(ticket);
             ticket.zone == zone
                 && ticket.id > after
                 && self.is_ticket_alive(ticket)
-                && wanted.any(|wanted| is_meant(&self.locks.at(wanted.lock).key))
+                && self.locks_wanted(ticket).any(&is_meant)
         })
         .map(|ticket| ticket.id)
     }
@@ -69,7 +68,7 @@ impl Machine {
         id: TicketId,
         now: ClusterTime,
     ) -> Option<WaitingView> {
-        let ticket = self.tickets.at(self.tickets.named(zone, &id)?);
+        let ticket = self.tickets.get(zone, &id)?;
         let (_, entry) = self.queues.entries_of(ticket).next()?;
         let first = self.locks.at(self.queues.at(entry.queue).lock);
         Some(WaitingView {
@@ -95,10 +94,7 @@ impl Machine {
         now: ClusterTime,
     ) -> Option<SessionView> {
         let session = self.sessions.at(self.session_of(zone, id)?);
-        let named = |grant| {
-            let (_, first) = self.grants.holds_of(grant).next()?;
-            Some(Key::copied(&self.locks.at(first.lock).key))
-        };
+        let named = |grant| self.locks_held(grant).next().map(Key::copied);
         let grants = self.grants_of(session).take(SESSION_SHOWN_MAX);
         let tickets = self.tickets.of(session).take(SESSION_SHOWN_MAX);
         Some(SessionView {
@@ -114,8 +110,7 @@ impl Machine {
     /// Returns the number after the highest one that the session is known to have used, or the
     /// reason why there is no such session.
     pub(crate) fn next_seq(&self, zone: ZoneId, id: SessionId) -> Result<RequestSeq, Refusal> {
-        let at = self.session_of(zone, id);
-        let session = self.sessions.at(at.ok_or_else(|| self.why_gone(zone, id))?);
+        let session = self.sessions.at(self.living_session(zone, id)?);
         let last = session.answers.last().map(|answer| answer.seq);
         Ok(last.unwrap_or_default().max(session.done_through).next())
     }

@@ -17,6 +17,7 @@ use super::key::Key;
 use super::level::Level;
 use super::state::{Grant, Lock, Ticket};
 use super::table::Ref;
+use crate::ids::ZoneId;
 use crate::limits::DEADLOCK_SEARCHES_MAX;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -107,11 +108,19 @@ impl Machine {
     }
 
     /// Brings a lock up to date by the rules of the first level: whenever a command looks at the
-    /// lock, and without a limit. The lock itself may be removed with its expired holders.
-    pub(super) fn settle(&mut self, lock: Ref<Lock>, events: &mut Vec<Event>) {
+    /// lock, and without a limit. Returns the lock, which may have been removed with its expired
+    /// holders.
+    pub(super) fn settle(
+        &mut self,
+        zone: ZoneId,
+        key: &Key,
+        events: &mut Vec<Event>,
+    ) -> Option<Ref<Lock>> {
+        let lock = self.locks.named(zone, key.as_bytes())?;
         if self.level < Level::IN_TIME && self.is_behind() {
             self.sweep(lock, events);
         }
+        Some(lock)
     }
 
     /// Uses up the entry's budget for a ticket that is served or ended. Returns false if nothing is
@@ -178,7 +187,7 @@ impl Machine {
         let first = queue.and_then(|queue| self.queues.first(queue));
         let next = queue.and_then(|queue| self.queues.front(queue));
         let mut waiting = first.into_iter().chain(next);
-        let is_dead = |at| !self.is_ticket_alive(self.tickets.at(self.queues.entry(at).ticket));
+        let is_dead = |at| !self.is_ticket_alive(self.ticket_at(at));
         self.dead_holders(lock).next().is_some() || waiting.any(is_dead)
     }
 }

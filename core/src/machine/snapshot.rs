@@ -23,7 +23,7 @@
 //! at that slot, and [`Machine::snapshot_slice`] writes a limited part of it. If a record changes
 //! before it is written, its table keeps the old copy until then.
 
-use super::{Form, Limits, Machine};
+use super::{Form, Limits, Machine, u64_of};
 use crate::entry::Entry;
 use crate::hash::{Stream64, hash64};
 use crate::ids::{Slot, SnapshotId};
@@ -101,7 +101,7 @@ pub(super) struct Schedule {
 impl Schedule {
     /// Counts an entry that was applied.
     pub(super) fn count(&mut self, entry: &Entry, limits: &Limits) {
-        let bytes = u64::try_from(entry.bytes().len()).unwrap_or(u64::MAX);
+        let bytes = u64_of(entry.bytes().len());
         self.log_bytes += bytes.max(limits.snapshot_entry_bytes_min);
         self.is_due = self.log_bytes > limits.snapshot_bytes;
         if self.is_due {

@@ -170,18 +170,37 @@ pub(super) struct Ticket {
 #[derive(Clone, Debug)]
 pub(super) enum TicketAction {
     /// A new grant.
-    Take {
-        life: Life,
-        holder: Box<[u8]>,
-        reentrant: bool,
-        delay_ms: u16,
-        priority: u8,
-        /// One of its locks is enough. After one was chosen, it no longer waits for the others.
-        any: bool,
-        user: Option<Ref<User>>,
-    },
+    Take(GrantOptions),
     /// Another share of what this grant holds. The grant stays unchanged until then.
     Convert(Ref<Grant>),
+}
+
+/// What a claim asks for, except its locks.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) struct GrantOptions {
+    pub(super) life: Life,
+    pub(super) holder: Box<[u8]>,
+    pub(super) reentrant: bool,
+    pub(super) delay_ms: u16,
+    pub(super) priority: u8,
+    /// One of its locks is enough. After one was chosen, it no longer waits for the others.
+    pub(super) any: bool,
+    pub(super) user: Option<Ref<User>>,
+}
+
+impl GrantOptions {
+    /// A static grant without any option.
+    pub(super) fn plain() -> Self {
+        Self {
+            life: Life::Static,
+            holder: Box::default(),
+            reentrant: false,
+            delay_ms: 0,
+            priority: 0,
+            any: false,
+            user: None,
+        }
+    }
 }
 
 /// One key of a waiting claim: its entry in that key's wait queue.
@@ -433,49 +452,50 @@ impl Ticket {
     /// The grant that the ticket converts.
     pub(super) const fn converts(&self) -> Option<Ref<Grant>> {
         match self.action {
-            TicketAction::Take { .. } => None,
+            TicketAction::Take(_) => None,
             TicketAction::Convert(grant) => Some(grant),
         }
     }
 
-    /// The user who made the claim, if any. The user of a conversion is that of its grant.
-    pub(super) const fn user(&self) -> Option<Ref<User>> {
-        match self.action {
-            TicketAction::Take { user, .. } => user,
+    /// What the claim asks for. `None` for a conversion.
+    pub(super) const fn options(&self) -> Option<&GrantOptions> {
+        match &self.action {
+            TicketAction::Take(options) => Some(options),
             TicketAction::Convert(_) => None,
         }
     }
 
-    /// Its priority over other claims. A conversion goes before all claims without a grant.
-    pub(super) const fn priority(&self) -> u8 {
-        match self.action {
-            TicketAction::Take { priority, .. } => priority,
-            TicketAction::Convert(_) => 0,
+    /// The key of the claim's request, if it has one.
+    pub(super) const fn request(&self) -> Option<Ref<Request>> {
+        match self.requester {
+            Requester::Key(request) => Some(request),
+            Requester::Anonymous | Requester::Session { .. } => None,
         }
+    }
+
+    /// The user who made the claim, if any. The user of a conversion is that of its grant.
+    pub(super) fn user(&self) -> Option<Ref<User>> {
+        self.options()?.user
+    }
+
+    /// Its priority over other claims. A conversion goes before all claims without a grant.
+    pub(super) fn priority(&self) -> u8 {
+        self.options().map_or(0, |options| options.priority)
     }
 
     /// The lock delay of the claim. A conversion uses that of its grant.
-    pub(super) const fn delay_ms(&self) -> u16 {
-        match self.action {
-            TicketAction::Take { delay_ms, .. } => delay_ms,
-            TicketAction::Convert(_) => 0,
-        }
+    pub(super) fn delay_ms(&self) -> u16 {
+        self.options().map_or(0, |options| options.delay_ms)
     }
 
     /// Whether it may enter a grant that its session got in the meantime.
-    pub(super) const fn is_reentrant(&self) -> bool {
-        matches!(
-            self.action,
-            TicketAction::Take {
-                reentrant: true,
-                ..
-            }
-        )
+    pub(super) fn is_reentrant(&self) -> bool {
+        self.options().is_some_and(|options| options.reentrant)
     }
 
     /// Whether one of its locks is enough.
-    pub(super) const fn wants_any(&self) -> bool {
-        matches!(self.action, TicketAction::Take { any: true, .. })
+    pub(super) fn wants_any(&self) -> bool {
+        self.options().is_some_and(|options| options.any)
     }
 
     /// The next ticket in the ring of its session.

@@ -30,11 +30,11 @@ macro_rules! tables {
 
         $(impl super::Tabled for $record {
             fn table(machine: &super::Machine) -> &super::Table<Self> {
-                core::borrow::Borrow::borrow(&machine.$field.$table)
+                &machine.$field.$table
             }
 
             fn table_mut(machine: &mut super::Machine) -> &mut super::Table<Self> {
-                core::borrow::BorrowMut::borrow_mut(&mut machine.$field.$table)
+                &mut machine.$field.$table
             }
         })+
     };

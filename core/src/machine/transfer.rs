@@ -26,14 +26,9 @@ impl Machine {
         (zone, key, fence): (ZoneId, &Key, Fence),
         to: TicketId,
         events: &mut Vec<Event>,
-    ) -> Answer {
-        if let Some(lock) = self.locks.named(zone, key.as_bytes()) {
-            self.settle(lock, events);
-        }
-        let (grant, ticket) = match self.next_by_wish((zone, key, fence), to) {
-            Ok(found) => found,
-            Err(refusal) => return Answer::Refused(refusal),
-        };
+    ) -> Result<Answer, Refusal> {
+        self.settle(zone, key, events);
+        let (grant, ticket) = self.next_by_wish((zone, key, fence), to)?;
         self.settle_for_passed(ticket, grant);
         self.note_grant(grant, What::Released, None);
         self.end(grant, events);
@@ -46,7 +41,7 @@ impl Machine {
         }
         self.budget.allow_one();
         self.wake(false, events);
-        Answer::Transferred { fence, to }
+        Ok(Answer::Transferred { fence, to })
     }
 
     /// Returns the grant and the ticket if the lock can be transferred.
@@ -108,17 +103,12 @@ impl Machine {
     /// that is compatible with the other holders.
     fn settle_for_passed(&mut self, at: Ref<Ticket>, grant: Ref<Grant>) {
         let ticket = self.tickets.at(at);
-        let mut wanted = self.wanted_by(ticket);
-        let passed = wanted.find(|wanted| {
+        let passed = self.wanted_by(ticket).find(|wanted| {
             let old = self.grants.packed_mode_of(grant, wanted.lock);
             old.is_some() && self.fits(self.locks.at(wanted.lock), wanted.packed_mode, old)
         });
-        let passed = passed
-            .filter(|_| ticket.wants_any())
-            .map(|wanted| wanted.lock);
-        drop(wanted);
-        if let Some(lock) = passed {
-            self.settle_for(at, lock);
+        if let Some(passed) = passed.filter(|_| ticket.wants_any()) {
+            self.settle_for(at, passed.lock);
         }
     }
 

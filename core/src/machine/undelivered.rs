@@ -11,14 +11,12 @@
 
 use super::Machine;
 use super::answer::{Answer, Refusal};
-use super::command::{Acquire, Command, CommandId, Life, Operation, Unheard};
+use super::command::{Command, CommandId, Life, Operation, Unheard};
 use super::dedup::RequestSource;
 use super::hold::millis;
 use super::level::Level;
 use super::list::Link;
-use super::state::{
-    Expiry, Grant, GrantState, Outcome, Requester, Session, Ticket, TicketAction, Told,
-};
+use super::state::{Expiry, Grant, GrantState, Outcome, Requester, Session, Ticket, Told};
 use super::table::Ref;
 use crate::ids::ZoneId;
 use crate::limits::{ANSWERED_MAX, PLACE_KEPT};
@@ -29,14 +27,8 @@ use alloc::vec::Vec;
 
 impl Ticket {
     /// Whether it wants a grant without an end.
-    pub(super) const fn is_static(&self) -> bool {
-        matches!(
-            self.action,
-            TicketAction::Take {
-                life: Life::Static,
-                ..
-            }
-        )
+    pub(super) fn is_static(&self) -> bool {
+        self.options().is_some_and(|it| it.life == Life::Static)
     }
 
     /// The requests that are answered when the claim is granted, as its grant remembers them.
@@ -44,12 +36,7 @@ impl Ticket {
         let counts = self.is_static() && !matches!(self.requester, Requester::Anonymous);
         let callers = self.callers.iter().filter(|_| counts);
         let servers = callers.flat_map(|callers| &callers.servers);
-        servers
-            .map(|command_id| CommandId {
-                seq: 0,
-                ..*command_id
-            })
-            .collect()
+        servers.map(|id| CommandId { seq: 0, ..*id }).collect()
     }
 }
 
@@ -71,29 +58,29 @@ impl Machine {
 
     /// A server reports that no client got the answer to a request. If none got any answer with
     /// this grant, the grant gets an end.
-    pub(super) fn unheard(&mut self, zone: ZoneId, unheard: Unheard, by: CommandId) -> Answer {
-        let Unheard {
-            fence,
-            session,
-            request: seq,
-        } = unheard;
+    pub(super) fn unheard(
+        &mut self,
+        zone: ZoneId,
+        unheard: Unheard,
+        by: CommandId,
+    ) -> Result<Answer, Refusal> {
+        let (fence, seq) = (unheard.fence, unheard.request);
         let request = CommandId { seq, ..by };
-        let found = self.grant_under(zone, fence);
-        let found = found.filter(|at| self.is_alive(self.grants.at(*at)));
-        let Some(at) = found.filter(|at| self.was_last(*at, request)) else {
-            return Answer::Refused(Refusal::NotHeld);
-        };
-        if let Some(session) = session.and_then(|id| self.session_of(zone, id)) {
+        let found = self.living_grant_under(zone, fence);
+        let at = found
+            .filter(|at| self.was_last(*at, request))
+            .ok_or(Refusal::NotHeld)?;
+        if let Some(session) = unheard.session.and_then(|id| self.session_of(zone, id)) {
             self.end_with(at, session);
         } else {
             self.end_static_at(at, self.stamp.plus(PLACE_KEPT), Vec::new());
         }
         let end = self.end_of(self.grants.at(at));
-        Answer::Renewed {
+        Ok(Answer::Renewed {
             fence,
             ttl_ms: millis(end.unwrap_or(ClusterTime::MAX).since(self.stamp)),
             revoked_ms: None,
-        }
+        })
     }
 
     /// Forgets a request that was answered with a static grant. Returns whether it was the last.
@@ -113,20 +100,14 @@ impl Machine {
     /// A client repeats a claim that was granted. It may know of the grant from now on, so a static
     /// grant has no end.
     pub(super) fn hear_of_grant(&mut self, from: RequestSource, command: &Command) {
-        let asks_for_static = matches!(
-            command.operation,
-            Operation::Acquire(Acquire {
-                life: Life::Static,
-                ..
-            })
-        );
+        let asks_for_static =
+            matches!(&command.operation, Operation::Acquire(claim) if claim.life == Life::Static);
         let Some(Outcome::Granted { fence }) = self.outcome_of(from).filter(|_| asks_for_static)
         else {
             return;
         };
         let fence = *fence;
-        let found = self.grant_under(command.zone, fence);
-        let Some(at) = found.filter(|at| self.is_alive(self.grants.at(*at))) else {
+        let Some(at) = self.living_grant_under(command.zone, fence) else {
             return;
         };
         let mut requests = match &self.grants.at(at).state {

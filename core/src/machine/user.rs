@@ -12,7 +12,7 @@ impl Machine {
     /// The user whose claim waits under this ticket, or whose grant is being converted. `None` if the client did not
     /// authenticate.
     pub fn user_who_waits(&self, zone: ZoneId, ticket: TicketId) -> Option<&[u8]> {
-        let ticket = self.tickets.at(self.tickets.named(zone, &ticket)?);
+        let ticket = self.tickets.get(zone, &ticket)?;
         self.user_of_claim(ticket).map(|user| &*user.name)
     }
 

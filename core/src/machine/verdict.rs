@@ -36,8 +36,7 @@ impl Machine {
         fence: Fence,
         now: ClusterTime,
     ) -> Verdict {
-        let lock = self.locks.named(zone, key.as_bytes());
-        let lock = lock.map(|at| self.locks.at(at));
+        let lock = self.locks.get(zone, key.as_bytes());
         let grant = self.grant_of(zone, key.as_bytes(), fence);
         let grant = grant.map(|at| self.grants.at(at));
         let held = lock.zip(grant.filter(|grant| self.is_held(grant, now)));

@@ -5,10 +5,10 @@ use super::command::{CommandId, Mode};
 use super::hold::millis;
 use super::key::Key;
 use super::metadata::CardView;
-use super::order;
 use super::parts::Parts;
 use super::state::{Grant, Hold, Lock, LockMetadata, QueueEntry, Ticket};
 use super::{Machine, Origin};
+use super::{order, u64_of};
 use crate::ids::{Fence, SessionId, Slot, TicketId, ZoneId};
 use crate::limits::{HOLDERS_SHOWN_MAX, WAITERS_SHOWN_MAX};
 use crate::time::ClusterTime;
@@ -113,11 +113,8 @@ impl Machine {
 
     /// Returns a waiting claim. `None` if it has ended or expired.
     pub fn ticket(&self, zone: ZoneId, ticket: TicketId) -> Option<TicketView> {
-        let ticket = self.tickets.at(self.tickets.named(zone, &ticket)?);
-        if !self.is_ticket_alive(ticket) {
-            return None;
-        }
-        Some(TicketView {
+        let ticket = self.tickets.get(zone, &ticket)?;
+        self.is_ticket_alive(ticket).then(|| TicketView {
             parts: self.parts_wanted(ticket),
             session: ticket.session().map(|at| self.sessions.at(at).id),
             offered: ticket.offered,
@@ -144,11 +141,10 @@ impl Machine {
 
     /// What each zone uses, ordered by zone number.
     pub fn used(&self) -> Vec<Used> {
-        let count = |number: usize| u64::try_from(number).unwrap_or(u64::MAX);
         let used = |zone: &ZoneId| Used {
-            locks: count(self.grants.held_in(*zone) + self.queues.waiting_in(*zone)),
-            tickets: count(self.queues.waiting_in(*zone)),
-            sessions: count(self.sessions.open_in(*zone)),
+            locks: u64_of(self.grants.held_in(*zone) + self.queues.waiting_in(*zone)),
+            tickets: u64_of(self.queues.waiting_in(*zone)),
+            sessions: u64_of(self.sessions.open_in(*zone)),
         };
         self.shared.zones().keys().map(used).collect()
     }
@@ -175,8 +171,8 @@ impl Machine {
 
     /// Returns one lock, with remaining times counted from `now`.
     pub(crate) fn lock_view(&self, zone: ZoneId, key: &Key, now: ClusterTime) -> LockView {
-        let found = self.locks.named(zone, key.as_bytes());
-        let view = found.map(|at| self.view_of(self.locks.at(at), key.clone(), now));
+        let lock = self.locks.get(zone, key.as_bytes());
+        let view = lock.map(|lock| self.view_of(lock, key.clone(), now));
         let view = view.unwrap_or_else(|| LockView {
             key: key.clone(),
             holders: Vec::new(),
@@ -185,24 +181,20 @@ impl Machine {
             waiting: 0,
             card: None,
         });
-        let card = self
-            .metadata
-            .on(zone, key.as_bytes())
-            .map(LockMetadata::view);
+        let card = self.metadata.get(zone, key.as_bytes());
+        let card = card.map(LockMetadata::view);
         LockView { card, ..view }
     }
 
     /// The number of claims that wait for a lock.
     pub(crate) fn waiting_for(&self, zone: ZoneId, key: &[u8]) -> u32 {
-        let lock = self.locks.named(zone, key);
-        lock.map_or(0, |at| self.queue_len(self.locks.at(at)))
+        let lock = self.locks.get(zone, key);
+        lock.map_or(0, |lock| self.queue_len(lock))
     }
 
     fn queue_len(&self, lock: &Lock) -> u32 {
-        let queue = self.queues.of(lock);
-        queue.map_or(0, |queue| {
-            order::count(self.queues.entries(), queue.entries)
-        })
+        let root = self.queues.of(lock).and_then(|queue| queue.entries);
+        order::count(self.queues.entries(), root)
     }
 
     /// The locks of a zone that are held or waited for, or have data or a gate, in no particular
@@ -210,7 +202,12 @@ impl Machine {
     pub(crate) fn stored(&self, zone: ZoneId) -> impl Iterator<Item = Stored<'_>> {
         let locks = self.locks.iter().map(|(_, lock)| lock);
         let locks = locks.filter(move |lock| lock.zone == zone);
-        let locks = locks.map(move |lock| self.as_stored(zone, &lock.key, Some(lock)));
+        let locks = locks.map(move |lock| Stored {
+            machine: self,
+            zone,
+            key: &lock.key,
+            lock: Some(lock),
+        });
         let cards = self.written(zone);
         locks.chain(cards.filter(|stored| stored.lock.is_none()))
     }
@@ -219,31 +216,16 @@ impl Machine {
     pub(crate) fn written(&self, zone: ZoneId) -> impl Iterator<Item = Stored<'_>> {
         let cards = self.metadata.iter().map(|(_, card)| card);
         let cards = cards.filter(move |card| card.zone == zone);
-        cards.map(move |card| {
-            let lock = self.locks.named(zone, &card.key);
-            self.as_stored(zone, &card.key, lock.map(|at| self.locks.at(at)))
+        cards.map(move |card| Stored {
+            machine: self,
+            zone,
+            key: &card.key,
+            lock: self.locks.get(zone, &card.key),
         })
     }
 
-    const fn as_stored<'a>(
-        &'a self,
-        zone: ZoneId,
-        key: &'a [u8],
-        lock: Option<&'a Lock>,
-    ) -> Stored<'a> {
-        Stored {
-            machine: self,
-            zone,
-            key,
-            lock,
-        }
-    }
-
     fn is_in_use(&self, lock: &Lock) -> bool {
-        let mut waiters = lock
-            .queue
-            .into_iter()
-            .flat_map(|queue| self.entries_in(self.queues.at(queue)));
+        let mut waiters = self.waiters(lock);
         let mut holders = self.grants.holders(lock).map(|(grant, _)| grant);
         holders.any(|grant| self.is_alive(grant) || self.delay_left(grant, self.stamp).is_some())
             || waiters.any(|(ticket, _)| self.is_ticket_alive(ticket))
@@ -272,10 +254,8 @@ impl Machine {
 
     /// The other locks that `grant` holds besides `lock`, in order.
     fn others(&self, lock: &Lock, grant: &Grant) -> Vec<Key> {
-        let held = self.grants.holds_of(grant);
-        let held = held.map(|(_, hold)| &self.locks.at(hold.lock).key);
-        let others = held.filter(|key| **key != lock.key);
-        others.map(|key| Key::copied(key)).collect()
+        let others = self.locks_held(grant).filter(|key| **key != *lock.key);
+        others.map(Key::copied).collect()
     }
 
     /// Describes one claim that waits for `lock`.
@@ -304,9 +284,8 @@ impl Machine {
         // find.
         let delays = self.grants.holders(lock).take(HOLDERS_SHOWN_MAX);
         let delays = delays.filter(|(grant, _)| self.delay_left(grant, now).is_some());
-        let delays = delays.map(|(grant, hold)| self.blocker(lock, grant, hold, now));
-        let queue = self.queues.of(lock);
-        let waiters = queue.into_iter().flat_map(|queue| self.entries_in(queue));
+        let delays = delays.map(|(grant, hold)| self.blocker(grant, hold, now));
+        let waiters = self.waiters(lock);
         let waiters = waiters.filter(|(ticket, _)| self.is_ticket_alive(ticket));
         let waiters = waiters.take(WAITERS_SHOWN_MAX);
         let waiters = waiters.map(|(ticket, entry)| self.waiter_view(lock, ticket, entry, now));
@@ -357,6 +336,6 @@ impl<'a> Stored<'a> {
     }
 
     fn card(&self) -> Option<&'a LockMetadata> {
-        self.machine.metadata.on(self.zone, self.key)
+        self.machine.metadata.get(self.zone, self.key)
     }
 }

@@ -7,7 +7,6 @@ use super::Machine;
 use super::history::Claim;
 use super::hold::Wanted;
 use super::key::Key;
-use super::order::{self, Side};
 use super::session_list::WaitingView;
 use super::state::{QueueEntry, Ticket};
 use super::table::Ref;
@@ -50,7 +49,7 @@ impl Machine {
         id: TicketId,
         now: ClusterTime,
     ) -> Option<BlockedView> {
-        let ticket = self.tickets.at(self.tickets.named(zone, &id)?);
+        let ticket = self.tickets.get(zone, &id)?;
         Some(BlockedView {
             claim: self.waiting_view(zone, id, now)?,
             session: self.session_waiting(ticket),
@@ -95,9 +94,9 @@ impl Machine {
         let mut by: Vec<_> = others.take(BLOCKERS_SHOWN_MAX).collect();
         if by.is_empty() {
             // The lock is free, but the claim before this one also waits for other locks.
-            let next = order::beside(self.queues.entries(), at, Side::Before);
+            let next = self.queues.before(at);
             by.extend(next.map(|next| {
-                let next = self.tickets.at(self.queues.entry(next).ticket);
+                let next = self.ticket_at(next);
                 BlockerView {
                     key: Key::copied(&lock.key),
                     holder: Bytes::copy_from_slice(self.waiter_name(next)),

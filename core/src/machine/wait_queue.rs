@@ -9,14 +9,14 @@
 use super::Machine;
 use super::answer::{Answer, Event, Refusal};
 use super::command::Life;
+use super::dedup::RequestSource;
 use super::history::What;
 use super::hold::{Terms, Wanted};
-use super::key::Key;
-use super::order::{self, Side};
-use super::parts::{Part, Parts};
+use super::list::Link;
+use super::parts::{Parts};
 use super::queue_key::QueueKey;
 use super::state::{
-    Ending, Grant, Outcome, QueueEntry, Requester, Ticket, TicketAction, WaitQueue, Work,
+    Ending, Grant, Lock, Outcome, QueueEntry, Requester, Ticket, TicketAction, WaitQueue, Work,
 };
 use super::table::Ref;
 use crate::config::Access;
@@ -40,9 +40,7 @@ impl Machine {
     /// Whether the claim still waits, or its offer is still valid.
     pub(super) fn is_ticket_alive(&self, ticket: &Ticket) -> bool {
         ticket.deadline > self.stamp
-            && ticket
-                .session()
-                .is_none_or(|session| self.is_session_alive(session))
+            && ticket.session().is_none_or(|at| self.is_session_alive(at))
             && self.is_convertible(ticket)
     }
 
@@ -64,38 +62,52 @@ impl Machine {
     /// The keys and modes that a claim waits for.
     pub(super) fn parts_wanted(&self, ticket: &Ticket) -> Parts {
         let wanted = self.wanted_by(ticket);
-        Parts::sorted(wanted.map(|wanted| {
-            let lock = self.locks.at(wanted.lock);
-            Part {
-                key: Key::copied(&lock.key),
-                mode: self.locks.mode_of(lock, wanted.packed_mode),
-            }
-        }))
+        Parts::sorted(wanted.map(|wanted| self.locks.part(wanted.lock, wanted.packed_mode)))
     }
 
     /// The position of a waiting claim.
     pub(super) fn position(&self, ticket: &Ticket) -> u64 {
         let entries = self.queues.entries_of(ticket);
-        let before = entries.map(|(at, _)| u64::from(order::rank(self.queues.entries(), at)));
+        let before = entries.map(|(at, _)| u64::from(self.queues.rank(at)));
         position_behind(before, ticket.wants_any())
+    }
+
+    /// The answer to a claim that waits.
+    pub(super) fn queued(&self, ticket: &Ticket) -> Answer {
+        let (ticket, position) = (ticket.id, self.position(ticket));
+        Answer::Queued { ticket, position }
+    }
+
+    /// The claim that this queue entry belongs to.
+    pub(super) fn ticket_at(&self, at: Ref<QueueEntry>) -> &Ticket {
+        self.tickets.at(self.queues.entry(at).ticket)
     }
 
     /// The turn of the claim at this entry, which orders the queue.
     pub(super) fn queue_key_at(&self, at: Ref<QueueEntry>) -> QueueKey {
-        self.tickets.at(self.queues.entry(at).ticket).queue_key()
+        self.ticket_at(at).queue_key()
     }
 
-    /// Adds a claim to the queues of its locks. `wanted` is in the order of keys.
+    /// Adds a claim to the queues of its locks, and answers with its position. `wanted` is in the
+    /// order of keys.
     pub(super) fn enqueue(
         &mut self,
         wanted: &[Wanted],
         (id, zone): (TicketId, ZoneId),
         wait_ms: u64,
         action: TicketAction,
-        requester: impl FnOnce(Ref<Ticket>) -> Requester,
-    ) -> Ref<Ticket> {
+        from: RequestSource,
+    ) -> (Answer, Option<Outcome>) {
         let at = self.tickets.vacant();
-        let requester = requester(at);
+        let requester = match from {
+            RequestSource::Anonymous => Requester::Anonymous,
+            RequestSource::Key(request) => Requester::Key(request),
+            RequestSource::Session(session, seq) => Requester::Session {
+                session,
+                seq,
+                beside: Link::alone(at),
+            },
+        };
         let ticket = Ticket {
             id,
             zone,
@@ -116,7 +128,7 @@ impl Machine {
         let ticket = self.tickets.at(at);
         self.users.count(ticket.user(), self.locks_counted(ticket));
         self.note_ticket(at, What::Waits);
-        at
+        (self.queued(self.tickets.at(at)), Some(Outcome::Waits(at)))
     }
 
     /// Adds a claim to the queue of a lock. `next` is its entry for the next lock.
@@ -275,37 +287,20 @@ impl Machine {
         let ticket = self.tickets.at(at);
         let wanted: Vec<Wanted> = self.wanted_by(ticket).collect();
         let ticket = self.leave(at);
-        let (session, told) = (ticket.session(), ticket.told());
-        let request = match ticket.requester {
-            Requester::Key(request) => Some(request),
-            Requester::Anonymous | Requester::Session { .. } => None,
-        };
+        let (session, request, told) = (ticket.session(), ticket.request(), ticket.told());
         let grant = match ticket.action {
             TicketAction::Convert(old) => self.replace(old, &wanted, request, events),
-            TicketAction::Take {
-                life,
-                holder,
-                reentrant,
-                delay_ms,
-                priority: _,
-                any: _,
-                user,
-            } => {
+            TicketAction::Take(mut options) => {
+                if !has_callers && session.is_some() {
+                    options.life = Life::Session;
+                }
                 let terms = Terms {
                     zone: ticket.zone,
-                    life: if has_callers || session.is_none() {
-                        life
-                    } else {
-                        Life::Session
-                    },
+                    options,
                     deadline: None,
-                    holder,
                     session,
                     request,
                     told,
-                    reentrant,
-                    delay_ms,
-                    user,
                     is_reserved: ticket.offered,
                 };
                 self.grant(&wanted, terms)
@@ -374,7 +369,7 @@ impl Machine {
         let ticket = self.leave(at);
         let answer = Answer::Refused(refusal);
         self.conclude(&ticket.requester, Outcome::Said(Box::new(answer.clone())));
-        if let Requester::Key(request) = ticket.requester {
+        if let Some(request) = ticket.request() {
             self.forget_later(request);
         }
         events.push(Event::Ended {
@@ -416,17 +411,18 @@ impl Machine {
         self.entries_from(self.queues.first(queue))
     }
 
+    /// The claims that wait for a lock, in order.
+    pub(super) fn waiters(&self, lock: &Lock) -> impl Iterator<Item = (&Ticket, &QueueEntry)> {
+        let queue = self.queues.of(lock);
+        self.entries_from(queue.and_then(|queue| self.queues.first(queue)))
+    }
+
     /// This entry and those behind it.
     pub(super) fn entries_from(
         &self,
         first: Option<Ref<QueueEntry>>,
     ) -> impl Iterator<Item = (&Ticket, &QueueEntry)> {
-        let all = core::iter::successors(first, |at| {
-            order::beside(self.queues.entries(), *at, Side::After)
-        });
-        all.map(|at| {
-            let entry = self.queues.entry(at);
-            (self.tickets.at(entry.ticket), entry)
-        })
+        let all = core::iter::successors(first, |at| self.queues.behind(*at));
+        all.map(|at| (self.ticket_at(at), self.queues.entry(at)))
     }
 }

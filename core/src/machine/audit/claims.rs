@@ -51,13 +51,9 @@ impl Machine {
 
     /// Recounts the holders of a lock and the claims that it is offered to.
     fn audit_holder_counts(&self, lock: &Lock) -> Checked {
-        let held = self
-            .grants
-            .holders(lock)
-            .map(|(_, hold)| (hold.packed_mode, None));
-        let queue = self.queues.of(lock);
-        let queue = queue.into_iter().flat_map(|queue| self.entries_in(queue));
-        let offered = queue.filter(|(ticket, _)| ticket.offered);
+        let held = self.grants.holders(lock);
+        let held = held.map(|(_, hold)| (hold.packed_mode, None));
+        let offered = self.waiters(lock).filter(|(ticket, _)| ticket.offered);
         let mut all = held.chain(offered.map(|(_, entry)| (entry.packed_mode, entry.old)));
         let Some(counts) = self.locks.counts(lock) else {
             let is_exclusive = all
@@ -241,10 +237,8 @@ impl Machine {
                 }
             }
         }
-        let answers = self
-            .sessions
-            .iter()
-            .flat_map(|(_, session)| &session.answers);
+        let sessions = self.sessions.iter();
+        let answers = sessions.flat_map(|(_, session)| &session.answers);
         let told = answers.filter(|answer| matches!(answer.outcome, Outcome::Waits(_)));
         must(told.count() == waits, "a retry finds a ticket that waits")?;
         let listed = self.tickets.iter();
@@ -256,12 +250,10 @@ impl Machine {
     }
 
     fn audit_action(&self, ticket: &Ticket) -> Checked {
-        let (life, reentrant) = match ticket.action {
-            TicketAction::Take {
-                life, reentrant, ..
-            } => (life, reentrant),
+        let (life, reentrant) = match &ticket.action {
+            TicketAction::Take(options) => (options.life, options.reentrant),
             TicketAction::Convert(grant) => {
-                let grant = self.grants.at(grant);
+                let grant = self.grants.at(*grant);
                 must(
                     grant.zone == ticket.zone,
                     "a grant is converted in its zone",
@@ -281,10 +273,7 @@ impl Machine {
             life == Life::Session || !reentrant,
             "only a lock that lives with its session is re-entrant",
         )?;
-        let mut shares = self
-            .queues
-            .entries_of(ticket)
-            .map(|(_, entry)| entry.packed_mode);
+        let mut shares = self.wanted_by(ticket).map(|wanted| wanted.packed_mode);
         must(
             !reentrant || shares.all(|packed_mode| packed_mode.permits().is_none()),
             "permits are never re-entrant",
@@ -295,16 +284,13 @@ impl Machine {
     fn audit_others(&self, ticket: &Ticket) -> Checked {
         let callers = ticket.callers.as_ref();
         let others = callers.map_or(&[][..], |callers| &callers.others);
-        let is_chosen = matches!(ticket.action, TicketAction::Take { any: false, .. });
+        let is_chosen = ticket.options().is_some_and(|options| !options.any);
         must(
             others.is_empty() || is_chosen && self.queues.entries_of(ticket).count() == 1,
             "a claim that was offered one of several locks waits for that one",
         )?;
-        let mut entries = self.wanted_by(ticket);
-        let waits_there = entries.any(|wanted| {
-            let key = &*self.locks.at(wanted.lock).key;
-            others.iter().any(|part| part.key.as_bytes() == key)
-        });
+        let is_other = |key| others.iter().any(|part| part.key.as_bytes() == key);
+        let waits_there = self.locks_wanted(ticket).any(is_other);
         let mut modes = others.iter().map(|part| part.mode);
         let by_permits = modes.any(|mode| matches!(mode, Mode::Permits { .. }));
         must(

@@ -88,7 +88,7 @@ impl Digest<'_> {
         self.option(grant.remaining_ms);
         self.kind(u8::from(grant.replayed));
         self.number(u64::from(grant.entered));
-        self.delay((grant.delay_ms > 0).then_some(grant.delay_ms));
+        self.later(9, (grant.delay_ms > 0).then_some(grant.delay_ms));
     }
 }
 

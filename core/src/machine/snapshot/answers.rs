@@ -65,10 +65,7 @@ pub(super) fn put_answers(to: &mut Writer<'_>, answers: &[Numbered]) {
 }
 
 pub(super) fn take_answers(from: &mut Reader<'_>) -> Read<Vec<Numbered>> {
-    let count = from.u32()?;
-    if u64::from(count) > SESSION_WINDOW {
-        return from.bad(4, "as many answers as a session's window", count.into());
-    }
+    let count = from.count(SESSION_WINDOW, "as many answers as a session's window")?;
     let answer = |_| {
         Ok(Numbered {
             seq: RequestSeq::new(from.u64()?),

@@ -4,8 +4,8 @@
 use crate::ids::{Boot, NodeId};
 use crate::machine::command::CommandId;
 use crate::machine::table::Ref;
+use crate::machine::u64_of;
 use crate::time::ClusterTime;
-use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 /// Why something could not be read.
@@ -25,31 +25,30 @@ pub(in crate::machine) enum Fault {
 
 pub(in crate::machine) type Read<T> = Result<T, Fault>;
 
+/// Defines a method of the writer and of the reader for each type of number, with the type's name.
+macro_rules! numbers {
+    ($($type:ident)+) => {$(
+        impl Writer<'_> {
+            pub(super) fn $type(&mut self, number: $type) {
+                self.0.extend_from_slice(&number.to_le_bytes());
+            }
+        }
+
+        impl Reader<'_> {
+            pub(super) fn $type(&mut self) -> Read<$type> {
+                self.array().map($type::from_le_bytes)
+            }
+        }
+    )+};
+}
+
+numbers!(u8 u16 u32 u64 u128);
+
 /// Appends to a buffer.
 #[derive(Debug)]
 pub(in crate::machine) struct Writer<'a>(pub(super) &'a mut Vec<u8>);
 
 impl Writer<'_> {
-    pub(super) fn u8(&mut self, number: u8) {
-        self.0.push(number);
-    }
-
-    pub(super) fn u16(&mut self, number: u16) {
-        self.0.extend_from_slice(&number.to_le_bytes());
-    }
-
-    pub(super) fn u32(&mut self, number: u32) {
-        self.0.extend_from_slice(&number.to_le_bytes());
-    }
-
-    pub(super) fn u64(&mut self, number: u64) {
-        self.0.extend_from_slice(&number.to_le_bytes());
-    }
-
-    pub(super) fn u128(&mut self, number: u128) {
-        self.0.extend_from_slice(&number.to_le_bytes());
-    }
-
     pub(super) fn bool(&mut self, yes: bool) {
         self.u8(u8::from(yes));
     }
@@ -170,26 +169,6 @@ impl<'a> Reader<'a> {
         taken.try_into().map_err(|_| Fault::Ends)
     }
 
-    pub(super) fn u8(&mut self) -> Read<u8> {
-        self.array().map(u8::from_le_bytes)
-    }
-
-    pub(super) fn u16(&mut self) -> Read<u16> {
-        self.array().map(u16::from_le_bytes)
-    }
-
-    pub(super) fn u32(&mut self) -> Read<u32> {
-        self.array().map(u32::from_le_bytes)
-    }
-
-    pub(super) fn u64(&mut self) -> Read<u64> {
-        self.array().map(u64::from_le_bytes)
-    }
-
-    pub(super) fn u128(&mut self) -> Read<u128> {
-        self.array().map(u128::from_le_bytes)
-    }
-
     pub(super) fn bool(&mut self) -> Read<bool> {
         match self.u8()? {
             0 => Ok(false),
@@ -226,6 +205,26 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// Reads the number of items in a list that has at most `max`.
+    pub(super) fn count(&mut self, max: u64, expected: &'static str) -> Read<u32> {
+        match self.u32()? {
+            count if u64::from(count) <= max => Ok(count),
+            count => self.bad(4, expected, count.into()),
+        }
+    }
+
+    /// Reads a byte, and returns the one of `all` that has it as its number.
+    pub(super) fn one_of<T: Copy>(
+        &mut self,
+        all: &[T],
+        number_of: fn(T) -> u8,
+        expected: &'static str,
+    ) -> Read<T> {
+        let number = self.u8()?;
+        let found = all.iter().copied().find(|one| number_of(*one) == number);
+        found.map_or_else(|| self.bad(1, expected, number.into()), Ok)
+    }
+
     pub(super) fn name_or_none<T>(&mut self) -> Read<Option<Ref<T>>> {
         self.u32().map(Ref::from_raw)
     }
@@ -255,14 +254,8 @@ impl<'a> Reader<'a> {
 
     fn checked(&mut self, len: usize, len_bytes: usize, len_max: usize) -> Read<&'a [u8]> {
         if len > len_max {
-            let found = u64::try_from(len).unwrap_or(u64::MAX);
-            return self.bad(len_bytes, "a length within its limit", found);
+            return self.bad(len_bytes, "a length within its limit", u64_of(len));
         }
         self.slice(len)
     }
-}
-
-/// Copies bytes into a record.
-pub(super) fn kept(bytes: &[u8]) -> Box<[u8]> {
-    bytes.into()
 }

@@ -9,7 +9,7 @@ use crate::limits::{CONFIG_BYTES_MAX, KILLED_TOLD_MAX};
 use crate::machine::applied_commands::AppliedCommands;
 use crate::machine::level::Level;
 use crate::machine::state::{Grace, Work, Zone};
-use crate::machine::{Machine, SLOT_MAX};
+use crate::machine::{Machine, SLOT_MAX, u64_of};
 use crate::time::ClusterTime;
 use alloc::collections::VecDeque;
 
@@ -139,11 +139,8 @@ fn take_shared(from: &mut Reader<'_>) -> Read<Shared> {
     if bytes.is_empty() {
         return Ok(Shared::default());
     }
-    let len = u64::try_from(bytes.len()).unwrap_or(u64::MAX);
-    match Shared::parse(bytes) {
-        Ok(shared) => Ok(shared),
-        Err(_) => from.bad(bytes.len(), "a shared configuration", len),
-    }
+    let len = bytes.len();
+    Shared::parse(bytes).or_else(|_| from.bad(len, "a shared configuration", u64_of(len)))
 }
 
 fn take_grace(from: &mut Reader<'_>) -> Read<Grace> {
@@ -163,11 +160,7 @@ fn take_grace(from: &mut Reader<'_>) -> Read<Grace> {
 /// Reads one zone. Zones are ordered by number.
 pub(super) fn take_zone(from: &mut Reader<'_>, machine: &mut Machine) -> Read<()> {
     let id = ZoneId::new(from.u32()?);
-    if machine
-        .zones
-        .last_key_value()
-        .is_some_and(|(last, _)| *last >= id)
-    {
+    if machine.zones.keys().next_back() >= Some(&id) {
         return from.bad(4, "a zone after the one before", id.get().into());
     }
     let zone = Zone {
@@ -180,13 +173,9 @@ pub(super) fn take_zone(from: &mut Reader<'_>, machine: &mut Machine) -> Read<()
 
 /// Reads the last sessions that operators ended.
 fn take_killed(from: &mut Reader<'_>) -> Read<VecDeque<SessionId>> {
-    let count = from.u32()?;
-    if usize::try_from(count).is_ok_and(|count| count <= KILLED_TOLD_MAX) {
-        return (0..count)
-            .map(|_| from.u128().map(SessionId::new))
-            .collect();
-    }
-    from.bad(4, "as many as are remembered", count.into())
+    let count = from.count(u64_of(KILLED_TOLD_MAX), "as many as are remembered")?;
+    let killed = (0..count).map(|_| from.u128().map(SessionId::new));
+    killed.collect()
 }
 
 /// A zero word of the window takes only a bit in its group's mask.
@@ -207,11 +196,7 @@ fn put_command_id(to: &mut Writer<'_>, window: &AppliedCommands, says_silence: b
 /// Reads one server's window. Windows are ordered by server number.
 pub(super) fn take_command_id(from: &mut Reader<'_>, machine: &mut Machine) -> Read<()> {
     let node = NodeId::new(from.u64()?);
-    if machine
-        .command_ids
-        .last_key_value()
-        .is_some_and(|(last, _)| *last >= node)
-    {
+    if machine.command_ids.keys().next_back() >= Some(&node) {
         return from.bad(8, "a server after the one before", node.get());
     }
     let mut window = AppliedCommands {

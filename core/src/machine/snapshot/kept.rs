@@ -142,7 +142,7 @@ schema! { kept [kept!] {
             to.kind(5);
             fence.hash(to);
             ttl_ms.hash(to);
-            to.later(*revoked_ms);
+            to.later(1, *revoked_ms);
         }
         Self::KeptAlive {
             session,
@@ -154,7 +154,7 @@ schema! { kept [kept!] {
             ttl_ms.hash(to);
             for taken in taken {
                 taken.fence.hash(to);
-                to.later(Some(taken.remaining_ms).filter(|left| *left > 0));
+                to.later(1, Some(taken.remaining_ms).filter(|left| *left > 0));
             }
         }
         Self::Configured { mark } => {
@@ -314,12 +314,7 @@ impl Kept for Table {
     }
 
     fn take(from: &mut Reader<'_>) -> Read<Self> {
-        let number = from.u8()?;
-        let found = Self::ALL.iter().find(|table| table.number() == number);
-        found.map_or_else(
-            || from.bad(1, "a table, 1 to 8", number.into()),
-            |table| Ok(*table),
-        )
+        from.one_of(&Self::ALL, Self::number, "a table, 1 to 8")
     }
 
     fn hash(&self, to: &mut Digest<'_>) {
@@ -391,7 +386,7 @@ impl Kept for Vec<Blocker> {
         for blocker in self {
             blocker.holder.hash(to);
             blocker.fence.hash(to);
-            to.delay(blocker.delay_ms);
+            to.later(9, blocker.delay_ms);
             to.mode(blocker.mode);
         }
     }

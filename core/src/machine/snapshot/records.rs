@@ -3,7 +3,7 @@
 //!
 //! The numbers of the kinds must never change. `tests/vectors/snapshot.txt` holds golden bytes.
 
-use super::form::{Read, Reader, Writer, kept};
+use super::form::{Read, Reader, Writer};
 use super::users::{put_user, take_user};
 use crate::ids::{Fence, RequestId, RequestSeq, TicketId, Version, ZoneId};
 use crate::limits::{
@@ -18,11 +18,12 @@ use crate::machine::list::Link;
 use crate::machine::order::Node;
 use crate::machine::parts::Part;
 use crate::machine::state::{
-    Expiry, Grant, GrantState, Hold, Lock, LockMetadata, Outcome, QueueEntry, Request, Requester,
-    Revoked, Ticket, TicketAction, Told, WaitQueue,
+    Expiry, Grant, GrantOptions, GrantState, Hold, Lock, LockMetadata, Outcome, QueueEntry,
+    Request, Requester, Revoked, Ticket, TicketAction, Told, WaitQueue,
 };
 use crate::machine::table::Ref;
 use crate::machine::tags::Tags;
+use crate::machine::u64_of;
 use crate::time::ClusterTime;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -65,7 +66,7 @@ impl Record for Lock {
         let zone = ZoneId::new(from.u32()?);
         let counts = from.name_or_none()?;
         Ok(Self {
-            key: kept(take_key(from)?),
+            key: take_key(from)?.into(),
             zone,
             holders: None,
             queue: None,
@@ -100,10 +101,10 @@ impl Record for LockMetadata {
             version: Version::new(from.u64()?),
             fence: Fence::new(from.u64()?),
             gate: Fence::new(from.counter()?),
-            key: kept(take_key(from)?),
-            value: kept(from.string(VALUE_BYTES_MAX)?),
-            labels: kept(take_tags(from)?),
-            taints: kept(take_tags(from)?),
+            key: take_key(from)?.into(),
+            value: from.string(VALUE_BYTES_MAX)?.into(),
+            labels: take_tags(from)?.into(),
+            taints: take_tags(from)?.into(),
         })
     }
 }
@@ -112,7 +113,7 @@ impl Record for LockMetadata {
 pub(super) fn take_tags<'a>(from: &mut Reader<'a>) -> Read<&'a [u8]> {
     let tags = from.string(TAGS_BYTES_MAX)?;
     if Tags::check(tags).is_err() {
-        let len = u64::try_from(tags.len()).unwrap_or(u64::MAX);
+        let len = u64_of(tags.len());
         return from.bad(tags.len(), "canonical pairs of this many bytes", len);
     }
     Ok(tags)
@@ -121,7 +122,7 @@ pub(super) fn take_tags<'a>(from: &mut Reader<'a>) -> Read<&'a [u8]> {
 fn take_key<'a>(from: &mut Reader<'a>) -> Read<&'a [u8]> {
     let key = from.string(KEY_BYTES_MAX)?;
     if Key::check(key).is_err() {
-        let len = u64::try_from(key.len()).unwrap_or(u64::MAX);
+        let len = u64_of(key.len());
         return from.bad(key.len(), "a canonical key of this many bytes", len);
     }
     Ok(key)
@@ -164,7 +165,7 @@ impl Record for Grant {
         let (fence, since) = (Fence::new(from.u64()?), from.stamp()?);
         let (zone, request) = (ZoneId::new(from.u32()?), from.name_or_none()?);
         let (entered, delay_ms) = (take_entered(from)?, take_delay(from)?);
-        let holder = kept(from.short_string(HOLDER_BYTES_MAX)?);
+        let holder = from.short_string(HOLDER_BYTES_MAX)?.into();
         let (user, number) = take_user(from)?;
         Ok(Self {
             fence,
@@ -272,10 +273,8 @@ fn take_expiry(number: u8, from: &mut Reader<'_>, at: Ref<Grant>) -> Read<Expiry
 
 fn take_entered(from: &mut Reader<'_>) -> Read<u16> {
     let entered = from.u32()?;
-    match u16::try_from(entered) {
-        Ok(entered) => Ok(entered),
-        Err(_) => from.bad(4, "as often as a grant is entered", entered.into()),
-    }
+    u16::try_from(entered)
+        .or_else(|_| from.bad(4, "as often as a grant is entered", entered.into()))
 }
 
 fn take_delay(from: &mut Reader<'_>) -> Read<u16> {
@@ -334,27 +333,17 @@ impl Record for Ticket {
     fn put(&self, to: &mut Writer<'_>) {
         to.u64(self.id.get());
         to.u32(self.zone.get());
-        let (life, holder, reentrant, delay_ms, priority, any) = match &self.action {
-            TicketAction::Take {
-                life,
-                holder,
-                reentrant,
-                delay_ms,
-                priority,
-                any,
-                user: _,
-            } => (*life, &**holder, *reentrant, *delay_ms, *priority, *any),
-            TicketAction::Convert(_) => (Life::Static, &[][..], false, 0, 0, false),
-        };
-        put_life(to, life);
-        to.short_string(holder);
+        let plain = GrantOptions::plain();
+        let options = self.options().unwrap_or(&plain);
+        put_life(to, options.life);
+        to.short_string(&options.holder);
         to.stamp(self.since);
         to.stamp(self.deadline);
         to.bool(self.offered);
-        to.bool(reentrant);
-        to.u16(delay_ms);
-        to.u8(priority);
-        to.bool(any);
+        to.bool(options.reentrant);
+        to.u16(options.delay_ms);
+        to.u8(options.priority);
+        to.bool(options.any);
         to.name_or_none(self.converts());
         put_user(to, self.user());
         // Claims of the first level have no `callers`, and keep their old format.
@@ -384,10 +373,16 @@ impl Record for Ticket {
         let (delay_ms, priority) = (take_delay(from)?, take_priority(from)?);
         let (any, converts) = (from.bool()?, from.name_or_none()?);
         let (user, requester) = take_user(from)?;
-        let is_plain = life == Life::Static
-            && holder.is_empty()
-            && (reentrant, delay_ms, priority, any, user) == (false, 0, 0, false, None);
-        if converts.is_some() && !is_plain {
+        let options = GrantOptions {
+            life,
+            holder: holder.into(),
+            reentrant,
+            delay_ms,
+            priority,
+            any,
+            user,
+        };
+        if converts.is_some() && options != GrantOptions::plain() {
             return from.bad(4, "none, since a conversion has the values of its grant", 1);
         }
         let is_known = from.version >= 11 && matches!(requester, 4..=6);
@@ -409,18 +404,7 @@ impl Record for Ticket {
             since,
             deadline,
             offered,
-            action: converts.map_or_else(
-                || TicketAction::Take {
-                    life,
-                    holder: kept(holder),
-                    reentrant,
-                    delay_ms,
-                    priority,
-                    any,
-                    user,
-                },
-                TicketAction::Convert,
-            ),
+            action: converts.map_or(TicketAction::Take(options), TicketAction::Convert),
             callers: callers.map(Box::new),
             requester,
         })
@@ -441,10 +425,8 @@ fn put_callers(to: &mut Writer<'_>, callers: &Callers) {
 
 fn take_callers(from: &mut Reader<'_>) -> Read<Callers> {
     let until = from.stamp()?;
-    let state = from.u8()?;
-    let Some(state) = Presence::numbered(state) else {
-        return from.bad(1, "the presence of a caller, 0 to 2", state.into());
-    };
+    let expected = "the presence of a caller, 0 to 2";
+    let state = from.one_of(&Presence::ALL, Presence::number, expected)?;
     let (returns, servers) = (from.bool()?, take_command_ids(from, SERVERS_MAX)?);
     if !servers.is_sorted_by(|one, next| one.node < next.node) {
         return from.bad(0, "each server once", 0);

@@ -15,7 +15,7 @@ use crate::ids::{Seed, Slot, SnapshotId};
 use crate::machine::audit::Violation;
 use crate::machine::history::Histories;
 use crate::machine::table::GROUP;
-use crate::machine::{Form, Limits, Machine};
+use crate::machine::{Form, Limits, Machine, u64_of};
 use alloc::vec::Vec;
 
 /// Why a snapshot is rejected.
@@ -298,8 +298,4 @@ impl Restore {
         }
         Ok(None)
     }
-}
-
-fn u64_of(len: usize) -> u64 {
-    u64::try_from(len).unwrap_or(u64::MAX)
 }

@@ -2,12 +2,12 @@
 
 use super::form::{Read, Reader, Writer};
 use super::stored::Stored;
-use crate::machine::Machine;
 use crate::machine::holder_counts::HolderCounts;
 use crate::machine::state::{
     Grant, Hold, Lock, LockMetadata, QueueEntry, Request, Session, Ticket, User, WaitQueue,
 };
 use crate::machine::table::Ref;
+use crate::machine::{Machine, u64_of};
 use alloc::vec::Vec;
 
 /// The tables, each with the first version of the content that has it.
@@ -75,11 +75,7 @@ fn put<T: Stored>(machine: &Machine, to: &mut Writer<'_>) {
 
 fn take<T: Stored>(machine: &mut Machine, from: &mut Reader<'_>, slot: usize) -> Read<()> {
     let Some(at) = u32::try_from(slot + 1).ok().and_then(Ref::from_raw) else {
-        return from.bad(
-            0,
-            "a slot below 2^32 - 1",
-            u64::try_from(slot).unwrap_or(u64::MAX),
-        );
+        return from.bad(0, "a slot below 2^32 - 1", u64_of(slot));
     };
     let record = T::take(from, at)?;
     if let Err(expected) = record.check(machine) {

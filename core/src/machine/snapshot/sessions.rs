@@ -1,13 +1,14 @@
 //! Sessions as bytes.
 
 use super::answers::{put_answers, take_answers};
-use super::form::{Read, Reader, Writer, kept};
+use super::form::{Read, Reader, Writer};
 use super::records::Record;
 use crate::ids::{Fence, RequestSeq, SessionId, ZoneId};
 use crate::limits::{HELD_UP_BY_MAX, IDENTIFIER_BYTES_MAX, TAKEN_MAX};
 use crate::machine::connections::{SessionConnections, Support};
 use crate::machine::state::{Ending, Session};
 use crate::machine::table::Ref;
+use crate::machine::u64_of;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
@@ -73,7 +74,7 @@ impl Record for Session {
             threads: state & THREADS != 0,
             owner: if is_owned { take_owner(from)? } else { 0 },
             connections: is_connected.then(|| take_connections(from)).transpose()?,
-            identifier: kept(from.string(IDENTIFIER_BYTES_MAX)?),
+            identifier: from.string(IDENTIFIER_BYTES_MAX)?.into(),
             taken: take_taken(from)?,
             answers: take_answers(from)?,
             grants: None,
@@ -102,17 +103,11 @@ fn put_connections(to: &mut Writer<'_>, connections: &SessionConnections) {
 /// Reads which servers support a session. They are ordered by server number.
 fn take_connections(from: &mut Reader<'_>) -> Read<Box<SessionConnections>> {
     let grace_ms = from.u32()?;
-    let count = from.u32()?;
-    if usize::try_from(count).is_ok_and(|count| count > HELD_UP_BY_MAX) {
-        return from.bad(4, "as many as hold up one session", count.into());
-    }
+    let count = from.count(u64_of(HELD_UP_BY_MAX), "as many as hold up one session")?;
     let mut servers: Vec<Support> = Vec::new();
     for _ in 0..count {
         let word = from.command_id()?;
-        if servers
-            .last()
-            .is_some_and(|last| last.word.node >= word.node)
-        {
+        if servers.last().map(|last| last.word.node) >= Some(word.node) {
             return from.bad(24, "a server after the one before", word.node.get());
         }
         let until = from.stamp()?;
@@ -123,9 +118,6 @@ fn take_connections(from: &mut Reader<'_>) -> Read<Box<SessionConnections>> {
 
 /// Reads the grants that operators took from a session or revoked.
 fn take_taken(from: &mut Reader<'_>) -> Read<Vec<Fence>> {
-    let count = from.u32()?;
-    if usize::try_from(count).is_ok_and(|count| count <= TAKEN_MAX) {
-        return (0..count).map(|_| from.u64().map(Fence::new)).collect();
-    }
-    from.bad(4, "as many as are taken from one session", count.into())
+    let count = from.count(u64_of(TAKEN_MAX), "as many as are taken from one session")?;
+    (0..count).map(|_| from.u64().map(Fence::new)).collect()
 }

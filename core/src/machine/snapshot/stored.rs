@@ -4,53 +4,44 @@ use super::records::Record;
 use crate::ids::{Fence, Version, ZoneId};
 use crate::machine::Machine;
 use crate::machine::holder_counts::{HolderCounts, PackedMode};
-use crate::machine::state::{
-    Grant, Hold, Lock, LockMetadata, QueueEntry, Request, Requester, Session, Ticket, User,
-    WaitQueue,
-};
+use crate::machine::state::{Grant, Hold, Lock, LockMetadata, QueueEntry, Request, Session, Ticket, User, WaitQueue};
 use crate::machine::store::Tabled;
 use crate::machine::table::Ref;
 
+/// The result of a check. The error says what was expected.
+type Expected = Result<(), &'static str>;
+
 /// A record of a table: what it requires, and how it is added.
 pub(super) trait Stored: Record + Tabled {
-    /// Checks that all records it refers to exist. The error says what was expected.
-    fn check(&self, machine: &Machine) -> Result<(), &'static str>;
+    /// Checks that all records it refers to exist.
+    fn check(&self, machine: &Machine) -> Expected;
 
     /// Links the record, if the check of later ones depends on that. `rebuild` does the rest.
     fn enlist(_: &mut Machine, _: Ref<Self>) {}
 }
 
-fn there(is_there: bool, expected: &'static str) -> Result<(), &'static str> {
+fn there(is_there: bool, expected: &'static str) -> Expected {
     if is_there { Ok(()) } else { Err(expected) }
 }
 
-fn has_zone(machine: &Machine, zone: ZoneId) -> Result<(), &'static str> {
+fn has_zone(machine: &Machine, zone: ZoneId) -> Expected {
     there(machine.zones.contains_key(&zone), "a zone that is listed")
 }
 
-fn has_session(machine: &Machine, session: Option<Ref<Session>>) -> Result<(), &'static str> {
-    let is_there = session.is_none_or(|at| machine.sessions.peek(at).is_some());
-    there(is_there, "an existing session")
-}
-
-fn has_user(machine: &Machine, user: Option<Ref<User>>) -> Result<(), &'static str> {
-    let is_there = user.is_none_or(|at| machine.users.peek(at).is_some());
-    there(is_there, "an existing user")
-}
-
-fn has_request(machine: &Machine, request: Option<Ref<Request>>) -> Result<(), &'static str> {
-    let is_there = request.is_none_or(|at| machine.requests.peek(at).is_some());
-    there(is_there, "an existing request")
+/// Checks that a reference, if there is one, leads to a record.
+fn has<T: Tabled>(machine: &Machine, at: Option<Ref<T>>, expected: &'static str) -> Expected {
+    let is_there = at.is_none_or(|at| T::table(machine).peek(at).is_some());
+    there(is_there, expected)
 }
 
 impl Stored for HolderCounts {
-    fn check(&self, _: &Machine) -> Result<(), &'static str> {
+    fn check(&self, _: &Machine) -> Expected {
         Ok(())
     }
 }
 
 impl Stored for LockMetadata {
-    fn check(&self, machine: &Machine) -> Result<(), &'static str> {
+    fn check(&self, machine: &Machine) -> Expected {
         has_zone(machine, self.zone)?;
         let is_blank = self.is_blank();
         let has_version = self.version > Version::default();
@@ -72,7 +63,7 @@ fn is_shared_so(
     lock: Ref<Lock>,
     packed_mode: PackedMode,
     counted: bool,
-) -> Result<(), &'static str> {
+) -> Expected {
     let lock = machine.locks.peek(lock);
     let fits = match lock.and_then(|lock| machine.locks.counts(lock)) {
         None => {
@@ -85,16 +76,14 @@ fn is_shared_so(
 }
 
 impl Stored for Lock {
-    fn check(&self, machine: &Machine) -> Result<(), &'static str> {
-        let counts = self.counts;
-        let is_there = counts.is_none_or(|at| HolderCounts::table(machine).peek(at).is_some());
-        there(is_there, "an existing count of holders")?;
+    fn check(&self, machine: &Machine) -> Expected {
+        has(machine, self.counts, "an existing count of holders")?;
         has_zone(machine, self.zone)
     }
 }
 
 impl Stored for WaitQueue {
-    fn check(&self, machine: &Machine) -> Result<(), &'static str> {
+    fn check(&self, machine: &Machine) -> Expected {
         let lock = machine.locks.peek(self.lock);
         there(
             lock.is_some_and(|lock| lock.queue.is_none()),
@@ -108,7 +97,7 @@ impl Stored for WaitQueue {
 }
 
 impl Stored for Session {
-    fn check(&self, machine: &Machine) -> Result<(), &'static str> {
+    fn check(&self, machine: &Machine) -> Expected {
         has_zone(machine, self.zone)?;
         let connections = self.connections.as_ref();
         there(
@@ -119,38 +108,36 @@ impl Stored for Session {
 }
 
 impl Stored for Request {
-    fn check(&self, machine: &Machine) -> Result<(), &'static str> {
+    fn check(&self, machine: &Machine) -> Expected {
         has_zone(machine, self.zone)
     }
 }
 
 impl Stored for User {
-    fn check(&self, machine: &Machine) -> Result<(), &'static str> {
+    fn check(&self, machine: &Machine) -> Expected {
         has_zone(machine, self.zone)
     }
 }
 
 impl Stored for Grant {
-    fn check(&self, machine: &Machine) -> Result<(), &'static str> {
+    fn check(&self, machine: &Machine) -> Expected {
         has_zone(machine, self.zone)?;
-        has_session(machine, self.session())?;
-        has_user(machine, self.user)?;
-        has_request(machine, self.request)
+        has(machine, self.session(), "an existing session")?;
+        has(machine, self.user, "an existing user")?;
+        has(machine, self.request, "an existing request")
     }
 }
 
 impl Stored for Hold {
-    fn check(&self, machine: &Machine) -> Result<(), &'static str> {
-        let grant = machine.grants.peek(self.grant);
-        there(grant.is_some(), "an existing grant")?;
-        let lock = machine.locks.peek(self.lock);
-        there(lock.is_some(), "an existing lock")?;
+    fn check(&self, machine: &Machine) -> Expected {
+        has(machine, Some(self.grant), "an existing grant")?;
+        has(machine, Some(self.lock), "an existing lock")?;
         is_shared_so(machine, self.lock, self.packed_mode, true)
     }
 }
 
 impl Stored for QueueEntry {
-    fn check(&self, machine: &Machine) -> Result<(), &'static str> {
+    fn check(&self, machine: &Machine) -> Expected {
         let ticket = machine.tickets.peek(self.ticket);
         there(ticket.is_some(), "an existing ticket")?;
         let lock = machine.queues.peek(self.queue).map(|queue| queue.lock);
@@ -161,19 +148,11 @@ impl Stored for QueueEntry {
 }
 
 impl Stored for Ticket {
-    fn check(&self, machine: &Machine) -> Result<(), &'static str> {
+    fn check(&self, machine: &Machine) -> Expected {
         has_zone(machine, self.zone)?;
-        has_session(machine, self.session())?;
-        has_user(machine, self.user())?;
-        let grant = self.converts();
-        let is_there = grant.is_none_or(|at| machine.grants.peek(at).is_some());
-        there(is_there, "an existing grant")?;
-        has_request(
-            machine,
-            match self.requester {
-                Requester::Key(request) => Some(request),
-                Requester::Anonymous | Requester::Session { .. } => None,
-            },
-        )
+        has(machine, self.session(), "an existing session")?;
+        has(machine, self.user(), "an existing user")?;
+        has(machine, self.converts(), "an existing grant")?;
+        has(machine, self.request(), "an existing request")
     }
 }

@@ -1,6 +1,6 @@
 //! Users as bytes, and references to them. A cluster without users writes neither.
 
-use super::form::{Read, Reader, Writer, kept};
+use super::form::{Read, Reader, Writer};
 use super::records::Record;
 use crate::ids::ZoneId;
 use crate::limits::PRINCIPAL_BYTES_MAX;
@@ -16,7 +16,7 @@ impl Record for User {
     fn take(from: &mut Reader<'_>, _: Ref<Self>) -> Read<Self> {
         Ok(Self {
             zone: ZoneId::new(from.u32()?),
-            name: kept(from.short_string(PRINCIPAL_BYTES_MAX)?),
+            name: from.short_string(PRINCIPAL_BYTES_MAX)?.into(),
             locks: 0,
         })
     }

@@ -170,7 +170,7 @@ impl Grants {
                 break;
             }
         }
-        list::push_back(self.table.table_mut(), Some(next), at, of_session);
+        list::push_back(&mut self.table, Some(next), at, of_session);
     }
 
     /// Takes a grant from its session, if it has one: the session neither lists nor enters it.
@@ -186,7 +186,7 @@ impl Grants {
             next = hold.next;
         }
         let ring = &mut sessions.at_mut(session).grants;
-        *ring = list::unlink(self.table.table_mut(), *ring, at, of_session);
+        *ring = list::unlink(&mut self.table, *ring, at, of_session);
     }
 
     /// Gives a lock to the newest grant. Its locks are added from the last key to the first.

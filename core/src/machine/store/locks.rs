@@ -6,7 +6,9 @@ use crate::machine::audit::{Checked, must};
 use crate::machine::command::Mode;
 use crate::machine::holder_counts::{HolderCounts, PackedMode};
 use crate::machine::index::Hasher;
+use crate::machine::key::Key;
 use crate::machine::named::NamedTable;
+use crate::machine::parts::Part;
 use crate::machine::state::Lock;
 use crate::machine::table::{Ref, Table};
 use alloc::vec::Vec;
@@ -64,6 +66,13 @@ impl Locks {
         packed_mode.mode(self.capacity(lock))
     }
 
+    /// The key of a lock, with the mode of one of its holds or queue entries.
+    pub(crate) fn part(&self, at: Ref<Lock>, packed_mode: PackedMode) -> Part {
+        let lock = self.table.at(at);
+        let (key, mode) = (Key::copied(&lock.key), self.mode_of(lock, packed_mode));
+        Part { key, mode }
+    }
+
     /// Counts a new holder, or a claim that is offered the lock. It must be called before that one
     /// is added to the holders or to the offered part of the queue.
     pub(super) fn take(&mut self, at: Ref<Lock>, packed_mode: PackedMode, queues: &Queues) {
@@ -118,12 +127,8 @@ impl Locks {
     /// Removes what is not needed any more: an empty queue, the capacity of an unused lock, and
     /// the lock itself.
     pub(crate) fn tidy_up(&mut self, at: Ref<Lock>, queues: &mut Queues) {
-        if self
-            .table
-            .at(at)
-            .queue
-            .is_some_and(|queue| queues.remove_if_idle(queue))
-        {
+        let queue = self.table.at(at).queue;
+        if queue.is_some_and(|queue| queues.remove_if_idle(queue)) {
             self.table.at_mut(at).queue = None;
         }
         if !queues.is_used(self.table.at(at)) {

@@ -1,7 +1,6 @@
 //! The data on locks, and its size in each zone.
 
 use super::per_zone::PerZone;
-use crate::ids::ZoneId;
 use crate::machine::audit::{Checked, must};
 use crate::machine::index::Hasher;
 use crate::machine::named::NamedTable;
@@ -22,15 +21,10 @@ impl Metadata {
         Self { table, bytes }
     }
 
-    /// The data on a lock, if there is any.
-    pub(crate) fn on(&self, zone: ZoneId, key: &[u8]) -> Option<&LockMetadata> {
-        self.table.named(zone, key).map(|at| self.table.at(at))
-    }
-
     /// Whether the zone stays within `bytes_max` if `new` replaces the data on its lock. Data that
     /// does not grow always fits.
     pub(crate) fn has_room_for(&self, new: &LockMetadata, bytes_max: usize) -> bool {
-        let old = self.on(new.zone, &new.key).map_or(0, LockMetadata::size);
+        let old = self.get(new.zone, &new.key).map_or(0, LockMetadata::size);
         new.size() <= old || self.bytes.of(new.zone) - old + new.size() <= bytes_max
     }
 

@@ -6,7 +6,7 @@ use crate::ids::ZoneId;
 use crate::machine::audit::{Checked, Violation, must};
 use crate::machine::hold::Wanted;
 use crate::machine::holder_counts::Conversions;
-use crate::machine::order::{self, Node};
+use crate::machine::order::{self, Node, Side};
 use crate::machine::state::{Lock, QueueEntry, Ticket, WaitQueue};
 use crate::machine::table::{Ref, Table};
 use core::iter::successors;
@@ -51,6 +51,26 @@ impl Queues {
     /// The next entry to serve: the first that is not being offered the lock.
     pub(crate) fn front(&self, queue: &WaitQueue) -> Option<Ref<QueueEntry>> {
         order::nth(&self.entries, queue.entries, queue.offered)
+    }
+
+    /// The last entry in the queue of a lock.
+    pub(crate) fn last(&self, lock: &Lock) -> Option<Ref<QueueEntry>> {
+        order::last(&self.entries, self.of(lock)?.entries, |_| true)
+    }
+
+    /// The entry just before this one in its queue.
+    pub(crate) fn before(&self, at: Ref<QueueEntry>) -> Option<Ref<QueueEntry>> {
+        order::beside(&self.entries, at, Side::Before)
+    }
+
+    /// The entry just behind this one in its queue.
+    pub(crate) fn behind(&self, at: Ref<QueueEntry>) -> Option<Ref<QueueEntry>> {
+        order::beside(&self.entries, at, Side::After)
+    }
+
+    /// The number of entries before this one in its queue.
+    pub(crate) fn rank(&self, at: Ref<QueueEntry>) -> u32 {
+        order::rank(&self.entries, at)
     }
 
     /// The queue entries of a claim, in the order of keys.
@@ -205,10 +225,8 @@ impl Queues {
             let is_sound = order::is_sound(&self.entries, queue.entries);
             must(is_sound, "a wait queue counts its entries")?;
         }
-        let zones = self
-            .entries
-            .iter()
-            .map(|(_, entry)| (tickets.at(entry.ticket).zone, 1));
+        let entries = self.entries.iter();
+        let zones = entries.map(|(_, entry)| (tickets.at(entry.ticket).zone, 1));
         must(self.waiting.counts(zones), "zones count waiting claims")
     }
 }

@@ -126,7 +126,7 @@ impl Sessions {
             "a session is found by its number",
         )?;
         let index = Index::of_table(
-            self.table.table(),
+            &self.table,
             |session| identifier_hash(self.table.hasher(), session),
             |a, b| (a.zone, a.owner, &a.identifier) == (b.zone, b.owner, &b.identifier),
         );

@@ -66,12 +66,7 @@ impl Tickets {
         self.table.set_timer(at);
         if let Some(session) = self.table.at(at).session() {
             let ring = &mut sessions.at_mut(session).tickets;
-            *ring = Some(list::push_back(
-                self.table.table_mut(),
-                *ring,
-                at,
-                of_session,
-            ));
+            *ring = Some(list::push_back(&mut self.table, *ring, at, of_session));
         }
     }
 
@@ -100,7 +95,7 @@ impl Tickets {
         }
         if let Some(session) = ticket.session() {
             let ring = &mut sessions.at_mut(session).tickets;
-            *ring = list::unlink(self.table.table_mut(), *ring, at, of_session);
+            *ring = list::unlink(&mut self.table, *ring, at, of_session);
         }
         self.table.remove(at)
     }
@@ -112,9 +107,7 @@ impl Tickets {
             "a ticket is found by its number",
         )?;
         let hash = |ticket: &Ticket| ticket.converts().map(conversion_hash);
-        let index = Index::of_table(self.table.table(), hash, |a, b| {
-            a.converts() == b.converts()
-        });
+        let index = Index::of_table(&self.table, hash, |a, b| a.converts() == b.converts());
         self.conversions = index.ok_or(Violation("a grant is converted once at a time"))?;
         let all = self.table.iter().map(|(at, ticket)| (ticket.id, at));
         let mut all: Vec<(TicketId, Ref<Ticket>)> = all.collect();
