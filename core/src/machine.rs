@@ -34,7 +34,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use answer::{Answer, Event, Refusal};
 use applied_commands::AppliedCommands;
-use budget::Budget;
+use budget::WorkBudget;
 use bytes::Bytes;
 use codec::Header;
 use history::Histories;
@@ -115,7 +115,7 @@ pub use position::PlaceView;
 pub use quota::UserFull;
 pub use session_list::{SessionView, WaitingView};
 pub use verdict::Verdict;
-pub(crate) use view::Stored;
+pub(crate) use view::StoredLock;
 pub use view::{HolderView, LockView, TicketView, Used, WaiterView};
 pub use wait_for::{BlockedView, BlockerView};
 
@@ -229,7 +229,7 @@ pub struct Machine {
     zones: BTreeMap<ZoneId, Zone>,
     command_ids: BTreeMap<NodeId, AppliedCommands>,
     work: VecDeque<Work>,
-    budget: Budget,
+    budget: WorkBudget,
     snapshots: Schedule,
 
     locks: Locks,

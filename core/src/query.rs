@@ -9,7 +9,7 @@ pub use crate::machine::{
     BlockedView, BlockerView, CardView, Claim, DryRun, EventId, EventPage, HolderView, LockView,
     PlaceView, SessionView, Transition, Verdict, WaiterView, WaitingView, What,
 };
-use crate::machine::{Machine, Stored};
+use crate::machine::{Machine, StoredLock};
 use crate::time::ClusterTime;
 use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
@@ -126,7 +126,7 @@ pub fn list_seen(
 
 /// The first locks that `listing` selects, in its order, and one more.
 fn first_of<'a>(
-    all: impl Iterator<Item = Stored<'a>>,
+    all: impl Iterator<Item = StoredLock<'a>>,
     listing: &'a Listing,
     after: Option<&Ranked<'a>>,
     limit: usize,
@@ -239,7 +239,7 @@ impl Listing {
         self.after = Some(last);
     }
 
-    fn finds(&self, lock: &Stored<'_>) -> bool {
+    fn finds(&self, lock: &StoredLock<'_>) -> bool {
         let (labels, tolerates) = (self.labels.as_ref(), self.tolerates.as_ref());
         is_selected(lock.key(), &self.prefix, self.selector.as_ref())
             && labels.is_none_or(|labels| labels.matches(lock.labels()))

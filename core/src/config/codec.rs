@@ -77,7 +77,7 @@ struct HashedFields {
     draining: Vec<NodeId>,
 }
 
-type Whole<B, L, H> = (u8, ClusterId, u64, B, L, H);
+type ConfigTuple<B, L, H> = (u8, ClusterId, u64, B, L, H);
 
 /// The bytes over which the hash of a configuration is computed.
 pub(super) fn body(shared: &Shared) -> Vec<u8> {
@@ -131,7 +131,7 @@ impl Shared {
     /// Encodes the whole configuration with its history.
     pub fn encode(&self) -> Bytes {
         let version = self.version();
-        let whole: Whole<_, &[Member], &VecDeque<AppliedChange>> = (
+        let whole: ConfigTuple<_, &[Member], &VecDeque<AppliedChange>> = (
             version,
             self.cluster,
             self.genesis,
@@ -163,7 +163,7 @@ impl Shared {
         if !(VERSION_OPEN..=VERSION).contains(&found) {
             return Err(FormError::Version { found });
         }
-        type Owned = Whole<HashedFields, Vec<Member>, VecDeque<AppliedChange>>;
+        type Owned = ConfigTuple<HashedFields, Vec<Member>, VecDeque<AppliedChange>>;
         let ((_, cluster, genesis, body, leaving, history), rest) = take::<Owned>(bytes)?;
         type HeldBack = (Vec<(ZoneId, Access)>, Vec<(ZoneId, NonZeroU32)>);
         let ((closed, rates), rest) = match found {

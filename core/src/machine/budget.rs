@@ -3,7 +3,7 @@
 
 /// The work that the present entry may still do.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Budget {
+pub(super) struct WorkBudget {
     /// Keys that may be freed or granted.
     keys: usize,
     /// Keys of expired claims that may be removed because they block the entry's commands.
@@ -12,7 +12,7 @@ pub(super) struct Budget {
     visits: usize,
 }
 
-impl Budget {
+impl WorkBudget {
     pub(super) const fn new(keys: usize, overdue: usize, visits: usize) -> Self {
         Self {
             keys,

@@ -274,9 +274,8 @@ impl Machine {
             let ticket = self.tickets.at(*at);
             ticket.session().is_none() || ticket.callers.is_some()
         });
-        let at = known
-            .filter(|at| self.still_waits(*at, events))
-            .ok_or(Refusal::NoSuchTicket)?;
+        let waiting = known.filter(|at| self.still_waits(*at, events));
+        let at = waiting.ok_or(Refusal::NoSuchTicket)?;
         if let Some(callers) = self.tickets.callers_mut(at) {
             callers.returns |= returns;
             callers

@@ -19,7 +19,7 @@ use super::schema::schema;
 use crate::ids::ZoneId;
 use alloc::vec::Vec;
 use bytes::Bytes;
-use field::{Field, Source, put_bytes};
+use field::{LogField, Source, put_bytes};
 
 mod claim;
 mod field;
@@ -122,7 +122,7 @@ macro_rules! formats {
 
 macro_rules! values {
     (put $to:ident ($($field:ident)+)) => { $($field.put($to);)+ };
-    (take $from:ident ($($field:ident)+)) => { $(let $field = Field::take($from)?;)+ };
+    (take $from:ident ($($field:ident)+)) => { $(let $field = LogField::take($from)?;)+ };
 }
 
 schema! { log [formats!] {{
@@ -196,13 +196,13 @@ pub fn decode(command: &Bytes) -> Result<Command, CodecError> {
 pub fn decode_header(command: &Bytes) -> Result<Header, CodecError> {
     let mut from = Source::new(command.clone(), CodecError::Header);
     let mut header = Header {
-        zone: Field::take(&mut from)?,
-        principal: Field::take(&mut from)?,
-        client: Field::take(&mut from)?,
-        command_id: Field::take(&mut from)?,
+        zone: LogField::take(&mut from)?,
+        principal: LogField::take(&mut from)?,
+        client: LogField::take(&mut from)?,
+        command_id: LogField::take(&mut from)?,
         validity: Validity::ALWAYS,
-        number: Field::take(&mut from)?,
-        body: Field::take(&mut from)?,
+        number: LogField::take(&mut from)?,
+        body: LogField::take(&mut from)?,
     };
     from.end()?;
     if matches!(header.number, VALID | CHECKED)
@@ -217,13 +217,17 @@ pub fn decode_header(command: &Bytes) -> Result<Header, CodecError> {
 fn decode_valid(number: u16, body: &Bytes) -> Result<(Validity, u16, Bytes), CodecError> {
     let mut from = Source::new(body.clone(), CodecError::Header);
     let validity = Validity {
-        until: Field::take(&mut from)?,
-        follows: Field::take(&mut from)?,
+        until: LogField::take(&mut from)?,
+        follows: LogField::take(&mut from)?,
         checked: (number == CHECKED)
-            .then(|| Field::take(&mut from))
+            .then(|| LogField::take(&mut from))
             .transpose()?,
     };
-    let command = (validity, Field::take(&mut from)?, Field::take(&mut from)?);
+    let command = (
+        validity,
+        LogField::take(&mut from)?,
+        LogField::take(&mut from)?,
+    );
     from.end()?;
     Ok(command)
 }

@@ -15,7 +15,7 @@ use super::command::Convert;
 use super::deadlock::NewClaim;
 use super::dedup::RequestSource;
 use super::history::What;
-use super::hold::{Terms, Wanted};
+use super::hold::{GrantTerms, Wanted};
 use super::holder_counts::{PackedMode, compatible, covers};
 use super::queue_key::QueueKey;
 use super::state::{
@@ -203,7 +203,7 @@ impl Machine {
             }
         });
         let wanted: Vec<Wanted> = wanted.collect();
-        let terms = Terms {
+        let terms = GrantTerms {
             zone: grant.zone,
             options: GrantOptions {
                 life: grant.life(),

@@ -46,7 +46,7 @@ enum WaitTarget {
 
 /// A target of a wait, and how the search reached it.
 #[derive(Debug)]
-struct Step {
+struct SearchStep {
     who: WaitTarget,
     /// How it is shown in a refusal.
     shown: Blocker,
@@ -60,7 +60,7 @@ struct Search<'a> {
     newcomer: NewClaim<'a>,
     /// The new claim's session, if it has one thread. A path that leads there is a cycle.
     own: Option<Ref<Session>>,
-    steps: Vec<Step>,
+    steps: Vec<SearchStep>,
     seen: BTreeSet<(bool, u32)>,
     visits_left: usize,
     /// How many more claims for any of several locks the search may pass.
@@ -76,7 +76,7 @@ impl Search<'_> {
     }
 
     /// Adds a step to follow later, unless its target was already reached.
-    fn step(&mut self, step: Step) {
+    fn step(&mut self, step: SearchStep) {
         let name = match step.who {
             WaitTarget::Session(at) => (true, at.raw()),
             WaitTarget::Ticket(at) => (false, at.raw()),
@@ -265,7 +265,7 @@ impl Machine {
             let Some(session) = session.filter(|at| self.leads_on(*at, search)) else {
                 continue;
             };
-            search.step(Step {
+            search.step(SearchStep {
                 who: WaitTarget::Session(session),
                 shown: self.shown_holder(grant, wanted.lock, hold.packed_mode),
                 from,
@@ -293,7 +293,7 @@ impl Machine {
             {
                 // The new claim would go directly before this one.
                 let name = search.newcomer.name;
-                search.step(Step {
+                search.step(SearchStep {
                     who: WaitTarget::Newcomer,
                     shown: self.shown_waiter(name, newcomer.lock, newcomer.packed_mode),
                     from,
@@ -313,7 +313,7 @@ impl Machine {
                 // it waits elsewhere.
                 let stays = !compatible(entry.packed_mode, wanted.packed_mode);
                 let blocks = session.filter(|at| stays && !self.sessions.at(*at).threads);
-                search.step(Step {
+                search.step(SearchStep {
                     who: blocks.map_or(WaitTarget::Ticket(entry.ticket), WaitTarget::Session),
                     shown: self.shown_waiter(
                         self.waiter_name(ticket),

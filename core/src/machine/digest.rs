@@ -16,7 +16,7 @@ pub(super) use said::unfit;
 
 /// The bytes to hash. Each item begins with a number for its kind, and each length precedes its
 /// bytes, so that different items have different bytes.
-pub(super) struct Digest<'a>(&'a mut Vec<u8>);
+pub(super) struct DigestInput<'a>(&'a mut Vec<u8>);
 
 impl Machine {
     /// Adds the effect of an entry to the rolling digest.
@@ -26,7 +26,7 @@ impl Machine {
         }
         let mut scratch = core::mem::take(&mut self.scratch);
         scratch.clear();
-        let mut bytes = Digest(&mut scratch);
+        let mut bytes = DigestInput(&mut scratch);
         bytes.number(self.applied.get());
         bytes.number(self.stamp.as_nanos());
         bytes.number(entry.hash());
@@ -42,7 +42,7 @@ impl Machine {
     }
 }
 
-impl Digest<'_> {
+impl DigestInput<'_> {
     pub(super) fn kind(&mut self, kind: u8) {
         self.0.push(kind);
     }

@@ -8,7 +8,7 @@ use super::command::{Acquire, Client, Command, Convert, Operation};
 use super::convert::ConversionStep;
 use super::hold::Wanted;
 use super::parts::Parts;
-use super::plan::{Asked, Judged, known};
+use super::plan::{ClaimToDecide, Judged, known};
 use super::queue_key::QueueKey;
 use super::state::{Grant, Lock, Session};
 use super::table::Ref;
@@ -81,7 +81,7 @@ impl Machine {
         let ticket = Origin::after(self.applied).ticket();
         let queue_key = QueueKey::of_claim(self.stamp, acquire.priority, ticket);
         let name = self.holder_to_keep(command, acquire, session);
-        let claim = Asked {
+        let claim = ClaimToDecide {
             zone,
             acquire,
             found: &found,

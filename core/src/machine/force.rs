@@ -79,9 +79,8 @@ impl Machine {
         kill: &Kill,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let at = self
-            .session_of(command.zone, kill.session)
-            .ok_or(Refusal::NoSuchSession)?;
+        let found = self.session_of(command.zone, kill.session);
+        let at = found.ok_or(Refusal::NoSuchSession)?;
         let session = self.sessions.at(at);
         let end = self.grace.effective(session.deadline);
         let answer = Answer::Killed {

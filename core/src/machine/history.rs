@@ -161,7 +161,7 @@ pub enum Claim {
 
 /// An event without its texts.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Head {
+pub(crate) struct EventHead {
     pub(crate) moment: EventId,
     stamp: ClusterTime,
     what: What,
@@ -178,7 +178,7 @@ pub(crate) struct Head {
 /// The events of one zone. Adding one allocates memory only when it starts a new page.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct History {
-    heads: VecDeque<Head>,
+    heads: VecDeque<EventHead>,
     /// The texts, in the same order.
     pages: VecDeque<Vec<u8>>,
     /// The number of the first page.
@@ -203,7 +203,7 @@ pub(super) struct Histories {
     noted: u64,
 }
 
-impl Head {
+impl EventHead {
     /// The size of its texts.
     pub(crate) fn len(&self) -> usize {
         self.lens.iter().map(|len| usize::from(*len)).sum()
@@ -239,7 +239,7 @@ impl History {
     }
 
     /// The events after a position.
-    pub(crate) fn after(&self, moment: EventId) -> impl DoubleEndedIterator<Item = &Head> {
+    pub(crate) fn after(&self, moment: EventId) -> impl DoubleEndedIterator<Item = &EventHead> {
         let first = self.heads.partition_point(|head| head.moment <= moment);
         self.heads.range(first..)
     }
@@ -266,12 +266,12 @@ impl History {
     }
 
     /// The key of an event's lock, in canonical bytes.
-    pub(crate) fn key(&self, head: &Head) -> &[u8] {
+    pub(crate) fn key(&self, head: &EventHead) -> &[u8] {
         let [key, ..] = self.texts(head);
         key
     }
 
-    fn texts(&self, head: &Head) -> [&[u8]; 4] {
+    fn texts(&self, head: &EventHead) -> [&[u8]; 4] {
         let page = self.pages.get(head.page.wrapping_sub(self.page_first));
         let mut rest = page.and_then(|page| page.get(head.at..)).unwrap_or(&[]);
         head.lens.map(|len| {
@@ -282,7 +282,7 @@ impl History {
     }
 
     /// An event with its texts.
-    pub(crate) fn transition(&self, head: &Head) -> Transition {
+    pub(crate) fn transition(&self, head: &EventHead) -> Transition {
         let [key, holder, by, reason] = self.texts(head);
         let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
         Transition {
@@ -325,7 +325,7 @@ impl History {
             at = text.len();
             texts.iter().for_each(|bytes| text.extend_from_slice(bytes));
         }
-        self.heads.push_back(Head {
+        self.heads.push_back(EventHead {
             moment: EventId { slot, number },
             stamp: machine.stamp,
             what: event.what,
@@ -544,7 +544,10 @@ impl Machine {
 }
 
 /// The first events that fit in one answer, at least one, and whether more follow.
-fn page<'a>(found: impl Iterator<Item = &'a Head>, limit: usize) -> (Vec<&'a Head>, bool) {
+fn page<'a>(
+    found: impl Iterator<Item = &'a EventHead>,
+    limit: usize,
+) -> (Vec<&'a EventHead>, bool) {
     let (mut page, mut bytes) = (Vec::new(), 0);
     for head in found {
         bytes += head.len();

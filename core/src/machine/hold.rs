@@ -6,10 +6,13 @@ use super::command::{CommandId, Life, Mode};
 use super::history::What;
 use super::holder_counts::PackedMode;
 use super::key::Key;
-use super::list::Link;
-use super::parts::{Parts};
+use super::list::RingLinks;
+use super::parts::Parts;
 use super::queue_key::QueueKey;
-use super::state::{Expiry, Grant, GrantOptions, GrantState, Hold, Lock, Request, Session, Ticket, TicketAction, Told};
+use super::state::{
+    Expiry, Grant, GrantOptions, GrantState, Hold, Lock, Request, Session, Ticket, TicketAction,
+    Told,
+};
 use super::table::Ref;
 use crate::ids::{Fence, ZoneId};
 use crate::limits::{BLOCKERS_SHOWN_MAX, BLOCKERS_SOUGHT_MAX, HOLDER_BYTES_MAX};
@@ -20,7 +23,7 @@ use bytes::Bytes;
 use core::time::Duration;
 
 /// The properties of a new grant, except its keys.
-pub(super) struct Terms {
+pub(super) struct GrantTerms {
     pub(super) zone: ZoneId,
     pub(super) options: GrantOptions,
     /// When a lease ends. `None` starts its ttl at once.
@@ -106,7 +109,7 @@ impl Machine {
     }
 
     /// Makes a grant of locks that are free for it. `wanted` is in the order of their keys.
-    pub(super) fn grant(&mut self, wanted: &[Wanted], terms: Terms) -> Ref<Grant> {
+    pub(super) fn grant(&mut self, wanted: &[Wanted], terms: GrantTerms) -> Ref<Grant> {
         let zone_state = self.zones.entry(terms.zone).or_default();
         zone_state.fence = zone_state.fence.next();
         let fence = zone_state.fence;
@@ -144,7 +147,7 @@ impl Machine {
         at
     }
 
-    fn expiry_of(&self, terms: &Terms, at: Ref<Grant>) -> Expiry {
+    fn expiry_of(&self, terms: &GrantTerms, at: Ref<Grant>) -> Expiry {
         match (terms.options.life, terms.session) {
             (Life::Lease { ttl_ms }, _) => Expiry::Lease {
                 deadline: terms
@@ -160,7 +163,7 @@ impl Machine {
             },
             (Life::Session, Some(session)) => Expiry::Session {
                 session,
-                beside: Link::alone(at),
+                beside: RingLinks::alone(at),
             },
             (Life::Session, None) => panic!("a session lock is asked for by its session"),
         }

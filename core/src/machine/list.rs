@@ -4,20 +4,20 @@ use super::table::{Ref, Table};
 
 /// The neighbours of a record in a ring. The `prev` of the first record is the last one.
 #[derive(Debug)]
-pub(super) struct Link<T> {
+pub(super) struct RingLinks<T> {
     pub(super) prev: Ref<T>,
     pub(super) next: Ref<T>,
 }
 
-impl<T> Clone for Link<T> {
+impl<T> Clone for RingLinks<T> {
     fn clone(&self) -> Self {
         *self
     }
 }
 
-impl<T> Copy for Link<T> {}
+impl<T> Copy for RingLinks<T> {}
 
-impl<T> Link<T> {
+impl<T> RingLinks<T> {
     /// The link of a record that is in no ring.
     pub(super) const fn alone(at: Ref<T>) -> Self {
         Self { prev: at, next: at }
@@ -25,7 +25,7 @@ impl<T> Link<T> {
 }
 
 /// Selects a ring: returns the link of a record in it.
-pub(super) type Ring<T> = fn(&mut T) -> &mut Link<T>;
+pub(super) type Ring<T> = fn(&mut T) -> &mut RingLinks<T>;
 
 /// Adds `new`, which is in no ring, at the end of the ring that begins at `first`. Returns the
 /// first record.
@@ -40,7 +40,7 @@ pub(super) fn push_back<T: Clone>(
     };
     let last = core::mem::replace(&mut ring(table.at_mut(first)).prev, new);
     ring(table.at_mut(last)).next = new;
-    *ring(table.at_mut(new)) = Link {
+    *ring(table.at_mut(new)) = RingLinks {
         prev: last,
         next: first,
     };
@@ -57,8 +57,8 @@ pub(super) fn unlink<T: Clone>(
     let Some(first) = first else {
         panic!("a record is in the ring that it leaves");
     };
-    let Link { prev, next } = *ring(table.at_mut(at));
-    *ring(table.at_mut(at)) = Link::alone(at);
+    let RingLinks { prev, next } = *ring(table.at_mut(at));
+    *ring(table.at_mut(at)) = RingLinks::alone(at);
     if next == at {
         assert!(first == at, "a ring of one begins at that one");
         return None;

@@ -10,7 +10,7 @@ use core::ops::{Deref, DerefMut};
 mod records;
 
 /// A record with a name that is unique in its zone.
-pub(super) trait Named: Clone {
+pub(super) trait NamedRecord: Clone {
     type Name: Eq + ?Sized;
     /// The order of the timers: a time, and then a name, so that there are no ties. Records that
     /// never become due have none.
@@ -25,7 +25,7 @@ pub(super) trait Named: Clone {
     fn due(&self) -> Self::Due;
 }
 
-fn hash_of<T: Named>(hasher: Hasher, record: &T) -> Option<u64> {
+fn hash_of<T: NamedRecord>(hasher: Hasher, record: &T) -> Option<u64> {
     let (zone, name) = record.name()?;
     Some(T::hash(hasher, zone, name))
 }
@@ -86,7 +86,7 @@ impl<T> DerefMut for NamedTable<T> {
     }
 }
 
-impl<T: Named> NamedTable<T> {
+impl<T: NamedRecord> NamedTable<T> {
     /// The record with this name.
     pub(super) fn named(&self, zone: ZoneId, name: &T::Name) -> Option<Ref<T>> {
         let is_it = |at| self.table.at(at).name() == Some((zone, name));

@@ -5,10 +5,10 @@ use super::command::{Acquire, Client, Command, CommandId, Kill, Life, Mode, Oper
 use super::dedup::RequestSource;
 use super::dry_run::DryRun;
 use super::history::What;
-use super::hold::{Terms, Wanted};
+use super::hold::{GrantTerms, Wanted};
 use super::key::Key;
 use super::parts::{Part, Parts};
-use super::plan::{Asked, Judged};
+use super::plan::{ClaimToDecide, Judged};
 use super::queue_key::QueueKey;
 use super::state::{Grant, GrantOptions, Lock, Outcome, Session, Ticket, TicketAction};
 use super::table::Ref;
@@ -157,7 +157,7 @@ impl Machine {
         }
         let queue_key = QueueKey::of_claim(self.stamp, acquire.priority, origin.ticket());
         let name = self.holder_to_keep(command, acquire, session);
-        let claim = Asked {
+        let claim = ClaimToDecide {
             zone,
             acquire,
             found: &found,
@@ -189,7 +189,7 @@ impl Machine {
             let (ticket, action) = ((origin.ticket(), zone), TicketAction::Take(options));
             return Ok(self.enqueue(&wanted, ticket, acquire.wait_ms, action, from));
         }
-        let terms = Terms {
+        let terms = GrantTerms {
             zone,
             options,
             deadline: None,
@@ -278,10 +278,8 @@ impl Machine {
         parts: &Parts,
         events: &mut Vec<Event>,
     ) -> Vec<Option<Ref<Lock>>> {
-        let found = parts
-            .iter()
-            .map(|part| self.settle(zone, &part.key, events));
-        let mut found: Vec<Option<Ref<Lock>>> = found.collect();
+        let settle = |part: &Part| self.settle(zone, &part.key, events);
+        let mut found: Vec<Option<Ref<Lock>>> = parts.iter().map(settle).collect();
         // Updating one lock may have removed the record of another.
         for at in &mut found {
             *at = at.filter(|at| self.locks.peek(*at).is_some());
@@ -428,9 +426,8 @@ impl Machine {
         command_id: CommandId,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let at = self
-            .hear_again((zone, id), command_id, events)
-            .ok_or(Refusal::NoSuchTicket)?;
+        let waiting = self.hear_again((zone, id), command_id, events);
+        let at = waiting.ok_or(Refusal::NoSuchTicket)?;
         let ticket = self.tickets.at(at);
         if ticket.offered && !ticket.has_caller_at(command_id.node) {
             return Ok(Answer::Offered { ticket: id }); // its client left since

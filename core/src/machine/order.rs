@@ -14,7 +14,7 @@ type EntryRef = Ref<QueueEntry>;
 
 /// The links of an entry in the tree of its queue.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Node {
+pub(super) struct TreeLinks {
     above: Option<EntryRef>,
     before: Option<EntryRef>,
     after: Option<EntryRef>,
@@ -38,7 +38,7 @@ impl Side {
     }
 }
 
-impl Node {
+impl TreeLinks {
     /// The links of an entry that is in no queue.
     pub(super) const fn alone() -> Self {
         Self {
@@ -190,7 +190,7 @@ pub(super) fn remove(entries: &mut Entries, root: EntryRef, at: EntryRef) -> Opt
         lift(entries, heavier);
         root = top(entries, root, heavier);
     }
-    let node = core::mem::replace(&mut entries.at_mut(at).node, Node::alone());
+    let node = core::mem::replace(&mut entries.at_mut(at).node, TreeLinks::alone());
     let above = node.above?;
     let side = side_of(entries, above, at);
     *entries.at_mut(above).node.below_mut(side) = None;

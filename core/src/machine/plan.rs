@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 
 /// A claim to decide on.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Asked<'a> {
+pub(super) struct ClaimToDecide<'a> {
     pub(super) zone: ZoneId,
     pub(super) acquire: &'a Acquire,
     /// Its locks, in the order of their keys. `None` for a lock that is free and not waited for.
@@ -53,8 +53,12 @@ impl Acquire {
 impl Machine {
     /// Decides whether a claim is served at once, waits, or is refused, without changing anything.
     /// The waits that a search for a deadlock follows are taken from `visits`.
-    pub(super) fn judge(&self, claim: &Asked<'_>, visits: &mut usize) -> Result<Judged, Refusal> {
-        let Asked {
+    pub(super) fn judge(
+        &self,
+        claim: &ClaimToDecide<'_>,
+        visits: &mut usize,
+    ) -> Result<Judged, Refusal> {
+        let ClaimToDecide {
             zone,
             acquire,
             found,

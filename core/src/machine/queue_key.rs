@@ -1,6 +1,6 @@
 //! The order in which waiting claims are served (rule 35).
 
-use super::state::{Ticket};
+use super::state::Ticket;
 use crate::ids::TicketId;
 use crate::limits::{PRIORITY_MAX, PRIORITY_STEP};
 use crate::time::ClusterTime;

@@ -10,7 +10,7 @@
 
 use super::Machine;
 use super::answer::{Event, Refusal};
-use super::budget::Budget;
+use super::budget::WorkBudget;
 use super::command::{Acquire, Command, Convert, Force, Operation};
 use super::dry_run::DryRun;
 use super::key::Key;
@@ -93,7 +93,7 @@ impl Machine {
         let is_bounded = self.level >= Level::IN_TIME;
         let bounded = |most| if is_bounded { most } else { usize::MAX };
         let limits = &self.limits;
-        self.budget = Budget::new(
+        self.budget = WorkBudget::new(
             limits.expiry_batch,
             bounded(limits.overdue_batch),
             bounded(limits.deadlock_visits * DEADLOCK_SEARCHES_MAX),

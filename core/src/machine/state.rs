@@ -10,8 +10,8 @@ use super::callers::Callers;
 use super::command::{CommandId, Life};
 use super::connections::SessionConnections;
 use super::holder_counts::{Conversions, HolderCounts, PackedMode};
-use super::list::Link;
-use super::order::Node;
+use super::list::RingLinks;
+use super::order::TreeLinks;
 use super::table::Ref;
 use crate::ids::{Fence, RequestId, RequestSeq, SessionId, TicketId, Version, ZoneId};
 use crate::limits::GRACE;
@@ -77,7 +77,7 @@ pub(super) struct Grant {
 pub(super) struct Hold {
     pub(super) grant: Ref<Grant>,
     pub(super) lock: Ref<Lock>,
-    pub(super) beside: Link<Hold>,
+    pub(super) beside: RingLinks<Hold>,
     /// The hold of the grant's next key.
     pub(super) next: Option<Ref<Hold>>,
     pub(super) packed_mode: PackedMode,
@@ -107,7 +107,7 @@ pub(super) enum Expiry {
     },
     Session {
         session: Ref<Session>,
-        beside: Link<Grant>,
+        beside: RingLinks<Grant>,
     },
     /// Usually without an end.
     Static {
@@ -208,7 +208,7 @@ impl GrantOptions {
 pub(super) struct QueueEntry {
     pub(super) ticket: Ref<Ticket>,
     pub(super) queue: Ref<WaitQueue>,
-    pub(super) node: Node,
+    pub(super) node: TreeLinks,
     /// The entry of the claim's next key.
     pub(super) next: Option<Ref<QueueEntry>>,
     pub(super) packed_mode: PackedMode,
@@ -224,7 +224,7 @@ pub(super) enum Requester {
     Session {
         session: Ref<Session>,
         seq: RequestSeq,
-        beside: Link<Ticket>,
+        beside: RingLinks<Ticket>,
     },
 }
 

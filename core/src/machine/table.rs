@@ -84,11 +84,11 @@ pub(super) struct Table<T> {
     pages: Vec<Vec<Option<T>>>,
     free: Free,
     len: usize,
-    sweep: Option<Sweep<T>>,
+    sweep: Option<TableSweep<T>>,
 }
 
 #[derive(Debug)]
-struct Sweep<T> {
+struct TableSweep<T> {
     /// The first group that has not been returned yet.
     next: usize,
     /// The first group after all records that existed when the sweep started.
@@ -220,7 +220,7 @@ impl<T: Clone> Table<T> {
         let mut groups = (0..self.pages.len()).rev();
         let last = groups.find(|group| self.free.used(*group) != 0);
         let end = last.map_or(0, |group| group + 1);
-        self.sweep = Some(Sweep {
+        self.sweep = Some(TableSweep {
             next: 0,
             end,
             old: BTreeMap::new(),

@@ -15,7 +15,7 @@ use super::command::{Command, CommandId, Life, Operation, Unheard};
 use super::dedup::RequestSource;
 use super::hold::millis;
 use super::level::Level;
-use super::list::Link;
+use super::list::RingLinks;
 use super::state::{Expiry, Grant, GrantState, Outcome, Requester, Session, Ticket, Told};
 use super::table::Ref;
 use crate::ids::ZoneId;
@@ -67,9 +67,8 @@ impl Machine {
         let (fence, seq) = (unheard.fence, unheard.request);
         let request = CommandId { seq, ..by };
         let found = self.living_grant_under(zone, fence);
-        let at = found
-            .filter(|at| self.was_last(*at, request))
-            .ok_or(Refusal::NotHeld)?;
+        let unknown = found.filter(|at| self.was_last(*at, request));
+        let at = unknown.ok_or(Refusal::NotHeld)?;
         if let Some(session) = unheard.session.and_then(|id| self.session_of(zone, id)) {
             self.end_with(at, session);
         } else {
@@ -139,7 +138,7 @@ impl Machine {
 
     /// Makes a static grant end with its session.
     fn end_with(&mut self, at: Ref<Grant>, session: Ref<Session>) {
-        let beside = Link::alone(at);
+        let beside = RingLinks::alone(at);
         let state = GrantState::Held(Expiry::Session { session, beside });
         self.grants.change(at, |grant| grant.state = state);
         self.grants.join_session(at, &mut self.sessions);

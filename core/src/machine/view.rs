@@ -199,10 +199,10 @@ impl Machine {
 
     /// The locks of a zone that are held or waited for, or have data or a gate, in no particular
     /// order. This includes locks whose holders have expired but have not been removed yet.
-    pub(crate) fn stored(&self, zone: ZoneId) -> impl Iterator<Item = Stored<'_>> {
+    pub(crate) fn stored(&self, zone: ZoneId) -> impl Iterator<Item = StoredLock<'_>> {
         let locks = self.locks.iter().map(|(_, lock)| lock);
         let locks = locks.filter(move |lock| lock.zone == zone);
-        let locks = locks.map(move |lock| Stored {
+        let locks = locks.map(move |lock| StoredLock {
             machine: self,
             zone,
             key: &lock.key,
@@ -213,10 +213,10 @@ impl Machine {
     }
 
     /// The locks of a zone that have data or a gate, which are usually far fewer than all.
-    pub(crate) fn written(&self, zone: ZoneId) -> impl Iterator<Item = Stored<'_>> {
+    pub(crate) fn written(&self, zone: ZoneId) -> impl Iterator<Item = StoredLock<'_>> {
         let cards = self.metadata.iter().map(|(_, card)| card);
         let cards = cards.filter(move |card| card.zone == zone);
-        cards.map(move |card| Stored {
+        cards.map(move |card| StoredLock {
             machine: self,
             zone,
             key: &card.key,
@@ -301,14 +301,14 @@ impl Machine {
 }
 
 /// A lock about which the state has a record.
-pub(crate) struct Stored<'a> {
+pub(crate) struct StoredLock<'a> {
     machine: &'a Machine,
     zone: ZoneId,
     key: &'a [u8],
     lock: Option<&'a Lock>,
 }
 
-impl<'a> Stored<'a> {
+impl<'a> StoredLock<'a> {
     /// Its key, in canonical form.
     pub(crate) fn key(&self) -> &'a [u8] {
         self.key

@@ -11,9 +11,9 @@ use super::answer::{Answer, Event, Refusal};
 use super::command::Life;
 use super::dedup::RequestSource;
 use super::history::What;
-use super::hold::{Terms, Wanted};
-use super::list::Link;
-use super::parts::{Parts};
+use super::hold::{GrantTerms, Wanted};
+use super::list::RingLinks;
+use super::parts::Parts;
 use super::queue_key::QueueKey;
 use super::state::{
     Ending, Grant, Lock, Outcome, QueueEntry, Requester, Ticket, TicketAction, WaitQueue, Work,
@@ -105,7 +105,7 @@ impl Machine {
             RequestSource::Session(session, seq) => Requester::Session {
                 session,
                 seq,
-                beside: Link::alone(at),
+                beside: RingLinks::alone(at),
             },
         };
         let ticket = Ticket {
@@ -294,7 +294,7 @@ impl Machine {
                 if !has_callers && session.is_some() {
                     options.life = Life::Session;
                 }
-                let terms = Terms {
+                let terms = GrantTerms {
                     zone: ticket.zone,
                     options,
                     deadline: None,

@@ -25,18 +25,18 @@ use core::fmt;
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Order {
     text: Box<str>,
-    by: By,
+    by: SortBy,
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
-enum By {
-    Pairs(Vec<Named>),
+enum SortBy {
+    Pairs(Vec<SortPair>),
     Random(u64),
     /// With the length of the queue at which the previous page ended.
     Waiting(Option<u32>),
 }
 
-impl Default for By {
+impl Default for SortBy {
     fn default() -> Self {
         Self::Pairs(Vec::new())
     }
@@ -44,7 +44,7 @@ impl Default for By {
 
 /// One pair to sort by.
 #[derive(Clone, Debug, Eq, PartialEq)]
-struct Named {
+struct SortPair {
     /// The name in the canonical form of a key.
     name: Box<[u8]>,
     is_descending: bool,
@@ -64,18 +64,18 @@ impl Order {
         let by = if let Some(seed) = text.strip_prefix("random(") {
             let seed = seed.strip_suffix(')').and_then(|seed| seed.parse().ok());
             let expected = "a number from 0 to 2^64 - 1, and )";
-            By::Random(seed.ok_or(wrong("random(".len(), expected))?)
+            SortBy::Random(seed.ok_or(wrong("random(".len(), expected))?)
         } else if let Some(seen) = text.strip_prefix("waiting(") {
             let seen = seen.strip_suffix(')').and_then(|seen| match seen {
                 "" => Some(None),
                 number => number.parse().ok().map(Some),
             });
             let expected = "), or a number and )";
-            By::Waiting(seen.ok_or(wrong("waiting(".len(), expected))?)
+            SortBy::Waiting(seen.ok_or(wrong("waiting(".len(), expected))?)
         } else if text.is_empty() {
-            By::default()
+            SortBy::default()
         } else {
-            By::Pairs(names(text)?)
+            SortBy::Pairs(names(text)?)
         };
         let text = text.into();
         Ok(Self { text, by })
@@ -88,14 +88,14 @@ impl Order {
 
     /// Whether the longest queue comes first. The keys then only decide between equal lengths.
     pub const fn is_of_lines(&self) -> bool {
-        matches!(self.by, By::Waiting(_))
+        matches!(self.by, SortBy::Waiting(_))
     }
 
     /// The length of the queue at which the previous page ended, if this order depends on it.
     pub(crate) const fn seen(&self) -> Option<u32> {
         match self.by {
-            By::Waiting(seen) => seen,
-            By::Pairs(_) | By::Random(_) => None,
+            SortBy::Waiting(seen) => seen,
+            SortBy::Pairs(_) | SortBy::Random(_) => None,
         }
     }
 
@@ -107,25 +107,25 @@ impl Order {
         let seen = u32::try_from(waiting).unwrap_or(u32::MAX);
         Self {
             text: format!("waiting({seen})").into(),
-            by: By::Waiting(Some(seen)),
+            by: SortBy::Waiting(Some(seen)),
         }
     }
 
     /// Compares two keys by their canonical bytes.
     pub(crate) fn compare(&self, a: &[u8], b: &[u8]) -> Ordering {
         let asked = match &self.by {
-            By::Pairs(names) => {
+            SortBy::Pairs(names) => {
                 let mut each = names.iter().map(|named| named.compare(a, b));
                 each.find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
             }
-            By::Random(seed) => hash64_after(*seed, a).cmp(&hash64_after(*seed, b)),
-            By::Waiting(_) => Ordering::Equal,
+            SortBy::Random(seed) => hash64_after(*seed, a).cmp(&hash64_after(*seed, b)),
+            SortBy::Waiting(_) => Ordering::Equal,
         };
         asked.then_with(|| a.cmp(b))
     }
 }
 
-impl Named {
+impl SortPair {
     fn compare(&self, a: &[u8], b: &[u8]) -> Ordering {
         let of = |key| RawPair::named(key, &self.name).map(|pair| (pair.tag, pair.value));
         match (of(a), of(b)) {
@@ -138,7 +138,7 @@ impl Named {
     }
 }
 
-fn names(text: &str) -> Result<Vec<Named>, SelectorError> {
+fn names(text: &str) -> Result<Vec<SortPair>, SelectorError> {
     let mut reader = Reader::new(text);
     let mut names = Vec::new();
     loop {
@@ -149,7 +149,7 @@ fn names(text: &str) -> Result<Vec<Named>, SelectorError> {
         if names.len() == ORDER_NAMES_MAX {
             return Err(SelectorError::TooManyNames { offset });
         }
-        names.push(Named {
+        names.push(SortPair {
             name: escaped(&name).into(),
             is_descending,
         });

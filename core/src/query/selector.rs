@@ -31,7 +31,7 @@ pub(super) mod parse;
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Selector {
     text: Box<str>,
-    node: Box<Node>,
+    node: Box<SelectorExpr>,
 }
 
 /// Why a text is not a valid selector.
@@ -80,9 +80,9 @@ pub enum SelectorError {
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
-enum Node {
-    Any(Vec<Node>),
-    All(Vec<Node>),
+enum SelectorExpr {
+    Any(Vec<SelectorExpr>),
+    All(Vec<SelectorExpr>),
     Pair {
         pair: Operand,
         compare: Compare,
@@ -149,7 +149,7 @@ impl Selector {
     }
 }
 
-impl Node {
+impl SelectorExpr {
     fn matches(&self, key: &[u8]) -> bool {
         match self {
             Self::Any(nodes) => nodes.iter().any(|node| node.matches(key)),

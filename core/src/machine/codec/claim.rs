@@ -2,7 +2,7 @@
 //! names its locks, and later ones for claims with more options.
 
 use super::CodecError;
-use super::field::{Field, Source, put_count};
+use super::field::{LogField, Source, put_count};
 use crate::machine::command::{Acquire, Life};
 use crate::machine::parts::Parts;
 use crate::machine::tags::Tags;
@@ -84,26 +84,26 @@ pub(super) fn take(number: u16, from: &mut Source) -> Result<Acquire, CodecError
     }
     let (parts, life) = (Parts::take(from)?, Life::take(from)?);
     let mut acquire = Acquire {
-        holder: Field::take(from)?,
-        wait_ms: Field::take(from)?,
+        holder: LogField::take(from)?,
+        wait_ms: LogField::take(from)?,
         reentrant: number == REENTRANT,
         ..Acquire::of(parts, life)
     };
     if matches!(number, DELAYED | URGENT) {
-        acquire.reentrant = Field::take(from)?;
-        acquire.delay_ms = Field::take(from)?;
+        acquire.reentrant = LogField::take(from)?;
+        acquire.delay_ms = LogField::take(from)?;
     }
     if number == URGENT {
-        acquire.priority = Field::take(from)?;
+        acquire.priority = LogField::take(from)?;
     }
     if number == OPTIONS {
         for _ in 0..u64::take(from)? {
             match u8::take(from)? {
                 0 => acquire.reentrant = true,
-                1 => acquire.delay_ms = Field::take(from)?,
-                2 => acquire.priority = Field::take(from)?,
+                1 => acquire.delay_ms = LogField::take(from)?,
+                2 => acquire.priority = LogField::take(from)?,
                 3 => acquire.tolerates = Tags::take(from)?,
-                4 => acquire.any = Some(Field::take(from)?),
+                4 => acquire.any = Some(LogField::take(from)?),
                 _ => return Err(CodecError::Body { number }),
             }
         }

@@ -51,7 +51,7 @@ impl Source {
 }
 
 /// A value of a command in the log.
-pub(super) trait Field: Sized {
+pub(super) trait LogField: Sized {
     fn put(&self, to: &mut Vec<u8>);
 
     /// Takes the next value. Byte strings share the bytes of the command.
@@ -78,7 +78,7 @@ pub(super) fn put_bytes(bytes: &[u8], to: &mut Vec<u8>) {
 
 macro_rules! plain {
     ($($type:ty)*) => {
-        $(impl Field for $type {
+        $(impl LogField for $type {
             fn put(&self, to: &mut Vec<u8>) {
                 put(self, to);
             }
@@ -95,13 +95,13 @@ plain!(bool u8 u16 u32 u64 u128 String Mode Life Change);
 /// Identifiers are stored as their numbers. Their ranges are checked where they are used.
 macro_rules! ids {
     ($($type:ident)*) => {
-        $(impl Field for $type {
+        $(impl LogField for $type {
             fn put(&self, to: &mut Vec<u8>) {
                 put(&self.get(), to);
             }
 
             fn take(from: &mut Source) -> Result<Self, CodecError> {
-                Field::take(from).map(Self::new)
+                LogField::take(from).map(Self::new)
             }
         })*
     };
@@ -112,13 +112,13 @@ ids!(Boot ChangeId Fence NodeId RequestId RequestSeq SessionId TicketId Version 
 /// A struct is stored as its fields, in this order.
 macro_rules! structs {
     ($($type:ident { $($field:ident),* })*) => {
-        $(impl Field for $type {
+        $(impl LogField for $type {
             fn put(&self, to: &mut Vec<u8>) {
                 $(self.$field.put(to);)*
             }
 
             fn take(from: &mut Source) -> Result<Self, CodecError> {
-                $(let $field = Field::take(from)?;)*
+                $(let $field = LogField::take(from)?;)*
                 Ok(Self { $($field),* })
             }
         })*
@@ -131,7 +131,7 @@ structs! {
     CommandId { node, boot, seq }
 }
 
-impl Field for ClusterTime {
+impl LogField for ClusterTime {
     fn put(&self, to: &mut Vec<u8>) {
         self.as_nanos().put(to);
     }
@@ -141,7 +141,7 @@ impl Field for ClusterTime {
     }
 }
 
-impl Field for Bytes {
+impl LogField for Bytes {
     fn put(&self, to: &mut Vec<u8>) {
         put_bytes(self, to);
     }
@@ -154,27 +154,27 @@ impl Field for Bytes {
     }
 }
 
-impl Field for Key {
+impl LogField for Key {
     fn put(&self, to: &mut Vec<u8>) {
         put_bytes(self.as_bytes(), to);
     }
 
     fn take(from: &mut Source) -> Result<Self, CodecError> {
-        Ok(Self::parse(Field::take(from)?)?)
+        Ok(Self::parse(LogField::take(from)?)?)
     }
 }
 
-impl Field for Tags {
+impl LogField for Tags {
     fn put(&self, to: &mut Vec<u8>) {
         put_bytes(self.as_bytes(), to);
     }
 
     fn take(from: &mut Source) -> Result<Self, CodecError> {
-        Ok(Self::parse(Field::take(from)?)?)
+        Ok(Self::parse(LogField::take(from)?)?)
     }
 }
 
-impl<T: Field> Field for Option<T> {
+impl<T: LogField> LogField for Option<T> {
     fn put(&self, to: &mut Vec<u8>) {
         self.is_some().put(to);
         if let Some(value) = self {
@@ -188,7 +188,7 @@ impl<T: Field> Field for Option<T> {
     }
 }
 
-impl Field for Parts {
+impl LogField for Parts {
     fn put(&self, to: &mut Vec<u8>) {
         put_count(self.count(), to);
         self.iter().for_each(|part| part.put(to));
@@ -201,7 +201,7 @@ impl Field for Parts {
     }
 }
 
-impl Field for Client {
+impl LogField for Client {
     fn put(&self, to: &mut Vec<u8>) {
         match self {
             Self::None => 0_u8.put(to),
@@ -225,11 +225,11 @@ impl Field for Client {
     fn take(from: &mut Source) -> Result<Self, CodecError> {
         Ok(match u8::take(from)? {
             0 => Self::None,
-            1 => Self::Key(Field::take(from)?),
+            1 => Self::Key(LogField::take(from)?),
             2 => Self::Session {
-                id: Field::take(from)?,
-                seq: Field::take(from)?,
-                done_through: Field::take(from)?,
+                id: LogField::take(from)?,
+                seq: LogField::take(from)?,
+                done_through: LogField::take(from)?,
             },
             _ => return Err(from.error.clone()),
         })

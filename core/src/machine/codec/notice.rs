@@ -1,7 +1,7 @@
 //! Encodes and decodes notes in the log that are not commands.
 
 use super::CodecError;
-use super::field::{Field, Source};
+use super::field::{LogField, Source};
 use crate::ids::Fence;
 use crate::machine::level::{Level, Notice};
 use alloc::vec::Vec;
@@ -26,7 +26,7 @@ pub fn decode_start(note: &[u8]) -> Result<(Fence, Level), CodecError> {
     if from.end().is_ok() {
         return Ok((floor, Level::FIRST));
     }
-    let level = Level::new(Field::take(&mut from)?).filter(|level| *level > Level::FIRST);
+    let level = Level::new(LogField::take(&mut from)?).filter(|level| *level > Level::FIRST);
     let level = level.ok_or(CodecError::Header)?;
     from.end()?;
     Ok((floor, level))
@@ -60,12 +60,12 @@ pub fn decode_notice(command: &[u8]) -> Option<Notice> {
     let mut from = Source::new(Bytes::copy_from_slice(body), CodecError::Header);
     let notice = match u8::take(&mut from).ok()? {
         0 => Notice::Knows {
-            node: Field::take(&mut from).ok()?,
-            boot: Field::take(&mut from).ok()?,
-            level: Field::take(&mut from).ok()?,
+            node: LogField::take(&mut from).ok()?,
+            boot: LogField::take(&mut from).ok()?,
+            level: LogField::take(&mut from).ok()?,
         },
         1 => Notice::Rise {
-            level: Level::new(Field::take(&mut from).ok()?)?,
+            level: Level::new(LogField::take(&mut from).ok()?)?,
         },
         _ => return None,
     };

@@ -1,12 +1,12 @@
 //! The bytes to hash for the effects of an entry.
 
-use super::Digest;
+use super::DigestInput;
 use crate::config::ChangeConflict;
 use crate::machine::answer::{Event, Grant as Granted, Loss};
 use crate::machine::key::Key;
-use crate::machine::snapshot::kept::Kept;
+use crate::machine::snapshot::kept::SnapshotField;
 
-impl Digest<'_> {
+impl DigestInput<'_> {
     pub(super) fn event(&mut self, event: &Event) {
         match event {
             Event::Answered { command_id, answer } => {

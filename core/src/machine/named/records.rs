@@ -1,6 +1,6 @@
 //! The names of the records, and when they become due.
 
-use super::Named;
+use super::NamedRecord;
 use crate::ids::{Fence, RequestId, SessionId, TicketId, ZoneId};
 use crate::machine::index::Hasher;
 use crate::machine::state::{Grant, Lock, LockMetadata, Request, Session, Ticket, User};
@@ -9,7 +9,7 @@ use crate::time::ClusterTime;
 /// Records that have a text as their name. They never become due.
 macro_rules! named_by_text {
     ($($record:ident by $name:ident;)+) => {$(
-        impl Named for $record {
+        impl NamedRecord for $record {
             type Name = [u8];
             type Due = ();
 
@@ -35,7 +35,7 @@ named_by_text! {
 /// Records that have a number as their name while `found` is true, and that become `due`.
 macro_rules! named_by_number {
     ($($record:ident $it:ident by $field:ident: $name:ty, found: $found:expr, due: $due:expr;)+) => {$(
-        impl Named for $record {
+        impl NamedRecord for $record {
             type Name = $name;
             // Two zones may use the same number.
             type Due = (ClusterTime, $name, ZoneId);
@@ -63,7 +63,7 @@ named_by_number! {
     Session it by id: SessionId, found: it.ending.is_none(), due: it.deadline;
 }
 
-impl Named for Request {
+impl NamedRecord for Request {
     type Name = RequestId;
     type Due = (ClusterTime, ZoneId, RequestId);
 

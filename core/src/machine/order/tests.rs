@@ -11,7 +11,7 @@ fn place(number: u32) -> QueueEntry {
     QueueEntry {
         ticket,
         queue,
-        node: Node::alone(),
+        node: TreeLinks::alone(),
         next: None,
         packed_mode: PackedMode::EXCLUSIVE,
         old: None,

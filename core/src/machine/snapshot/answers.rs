@@ -1,7 +1,7 @@
 //! Stored answers to retries, as bytes.
 
-use super::form::{Read, Reader, Writer};
-use super::kept::Kept;
+use super::form::{ReadResult, Reader, Writer};
+use super::kept::SnapshotField;
 use crate::ids::{Fence, RequestSeq};
 use crate::limits::SESSION_WINDOW;
 use crate::machine::state::{Numbered, Outcome};
@@ -37,7 +37,7 @@ impl Outcome {
         }
     }
 
-    pub(super) fn take(from: &mut Reader<'_>) -> Read<Self> {
+    pub(super) fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
         Ok(match from.u8()? {
             1 => Self::Granted {
                 fence: Fence::new(from.u64()?),
@@ -48,7 +48,7 @@ impl Outcome {
                 already: from.bool()?,
                 entered: from.u32()?,
             },
-            4 => Self::Said(Box::new(Kept::take(from)?)),
+            4 => Self::Said(Box::new(SnapshotField::take(from)?)),
             other => return from.bad(1, "an outcome, 1 to 4", other.into()),
         })
     }
@@ -64,7 +64,7 @@ pub(super) fn put_answers(to: &mut Writer<'_>, answers: &[Numbered]) {
     }
 }
 
-pub(super) fn take_answers(from: &mut Reader<'_>) -> Read<Vec<Numbered>> {
+pub(super) fn take_answers(from: &mut Reader<'_>) -> ReadResult<Vec<Numbered>> {
     let count = from.count(SESSION_WINDOW, "as many answers as a session's window")?;
     let answer = |_| {
         Ok(Numbered {

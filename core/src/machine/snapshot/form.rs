@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 
 /// Why something could not be read.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(in crate::machine) enum Fault {
+pub(in crate::machine) enum SnapshotReadError {
     /// The bytes end too early. More may follow.
     Ends,
     /// The bytes are not valid.
@@ -23,7 +23,7 @@ pub(in crate::machine) enum Fault {
     Version { found: u16 },
 }
 
-pub(in crate::machine) type Read<T> = Result<T, Fault>;
+pub(in crate::machine) type ReadResult<T> = Result<T, SnapshotReadError>;
 
 /// Defines a method of the writer and of the reader for each type of number, with the type's name.
 macro_rules! numbers {
@@ -35,7 +35,7 @@ macro_rules! numbers {
         }
 
         impl Reader<'_> {
-            pub(super) fn $type(&mut self) -> Read<$type> {
+            pub(super) fn $type(&mut self) -> ReadResult<$type> {
                 self.array().map($type::from_le_bytes)
             }
         }
@@ -148,28 +148,28 @@ impl<'a> Reader<'a> {
     }
 
     /// Reports that the last `len` bytes are not valid.
-    pub(super) fn bad<T>(&self, len: usize, expected: &'static str, found: u64) -> Read<T> {
+    pub(super) fn bad<T>(&self, len: usize, expected: &'static str, found: u64) -> ReadResult<T> {
         let at = self.at.saturating_sub(len);
-        Err(Fault::Bad {
+        Err(SnapshotReadError::Bad {
             at,
             expected,
             found,
         })
     }
 
-    fn slice(&mut self, len: usize) -> Read<&'a [u8]> {
+    fn slice(&mut self, len: usize) -> ReadResult<&'a [u8]> {
         let rest = self.bytes.get(self.at..).unwrap_or_default();
-        let taken = rest.get(..len).ok_or(Fault::Ends)?;
+        let taken = rest.get(..len).ok_or(SnapshotReadError::Ends)?;
         self.at += len;
         Ok(taken)
     }
 
-    fn array<const N: usize>(&mut self) -> Read<[u8; N]> {
+    fn array<const N: usize>(&mut self) -> ReadResult<[u8; N]> {
         let taken = self.slice(N)?;
-        taken.try_into().map_err(|_| Fault::Ends)
+        taken.try_into().map_err(|_| SnapshotReadError::Ends)
     }
 
-    pub(super) fn bool(&mut self) -> Read<bool> {
+    pub(super) fn bool(&mut self) -> ReadResult<bool> {
         match self.u8()? {
             0 => Ok(false),
             1 => Ok(true),
@@ -177,7 +177,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    pub(super) fn option(&mut self) -> Read<Option<u64>> {
+    pub(super) fn option(&mut self) -> ReadResult<Option<u64>> {
         let is_some = self.bool()?;
         let number = self.u64()?;
         if !is_some && number != 0 {
@@ -186,17 +186,17 @@ impl<'a> Reader<'a> {
         Ok(is_some.then_some(number))
     }
 
-    pub(super) fn stamp(&mut self) -> Read<ClusterTime> {
+    pub(super) fn stamp(&mut self) -> ReadResult<ClusterTime> {
         self.u64().map(ClusterTime::from_nanos)
     }
 
-    pub(super) fn command_id(&mut self) -> Read<CommandId> {
+    pub(super) fn command_id(&mut self) -> ReadResult<CommandId> {
         let (node, boot) = (NodeId::new(self.u64()?), Boot::new(self.u64()?));
         self.u64().map(|seq| CommandId { node, boot, seq })
     }
 
     /// Reads a counter, which never reaches 2^63.
-    pub(super) fn counter(&mut self) -> Read<u64> {
+    pub(super) fn counter(&mut self) -> ReadResult<u64> {
         let number = self.u64()?;
         if number >> 63 == 0 {
             Ok(number)
@@ -206,7 +206,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads the number of items in a list that has at most `max`.
-    pub(super) fn count(&mut self, max: u64, expected: &'static str) -> Read<u32> {
+    pub(super) fn count(&mut self, max: u64, expected: &'static str) -> ReadResult<u32> {
         match self.u32()? {
             count if u64::from(count) <= max => Ok(count),
             count => self.bad(4, expected, count.into()),
@@ -219,40 +219,40 @@ impl<'a> Reader<'a> {
         all: &[T],
         number_of: fn(T) -> u8,
         expected: &'static str,
-    ) -> Read<T> {
+    ) -> ReadResult<T> {
         let number = self.u8()?;
         let found = all.iter().copied().find(|one| number_of(*one) == number);
         found.map_or_else(|| self.bad(1, expected, number.into()), Ok)
     }
 
-    pub(super) fn name_or_none<T>(&mut self) -> Read<Option<Ref<T>>> {
+    pub(super) fn name_or_none<T>(&mut self) -> ReadResult<Option<Ref<T>>> {
         self.u32().map(Ref::from_raw)
     }
 
-    pub(super) fn name<T>(&mut self) -> Read<Ref<T>> {
+    pub(super) fn name<T>(&mut self) -> ReadResult<Ref<T>> {
         match self.name_or_none()? {
             Some(at) => Ok(at),
             None => self.bad(4, "the name of a record", 0),
         }
     }
 
-    pub(super) fn short_string(&mut self, len_max: usize) -> Read<&'a [u8]> {
+    pub(super) fn short_string(&mut self, len_max: usize) -> ReadResult<&'a [u8]> {
         let len = self.u8()?;
         self.checked(len.into(), 1, len_max)
     }
 
-    pub(super) fn string(&mut self, len_max: usize) -> Read<&'a [u8]> {
+    pub(super) fn string(&mut self, len_max: usize) -> ReadResult<&'a [u8]> {
         let len = self.u16()?;
         self.checked(len.into(), 2, len_max)
     }
 
-    pub(super) fn long_string(&mut self, len_max: usize) -> Read<&'a [u8]> {
+    pub(super) fn long_string(&mut self, len_max: usize) -> ReadResult<&'a [u8]> {
         let len = self.u32()?;
         let len = usize::try_from(len).unwrap_or(usize::MAX);
         self.checked(len, 4, len_max)
     }
 
-    fn checked(&mut self, len: usize, len_bytes: usize, len_max: usize) -> Read<&'a [u8]> {
+    fn checked(&mut self, len: usize, len_bytes: usize, len_max: usize) -> ReadResult<&'a [u8]> {
         if len > len_max {
             return self.bad(len_bytes, "a length within its limit", u64_of(len));
         }

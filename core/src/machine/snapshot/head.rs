@@ -1,7 +1,7 @@
 //! The state outside the tables, as bytes. It is small, and is written as a whole when a snapshot
 //! starts.
 
-use super::form::{Fault, Read, Reader, Writer};
+use super::form::{ReadResult, Reader, SnapshotReadError, Writer};
 use crate::config::Shared;
 use crate::entry::Start;
 use crate::ids::{Ballot, Boot, Epoch, Fence, NodeId, Round, SessionId, Slot, ZoneId};
@@ -71,7 +71,7 @@ fn put_start(to: &mut Writer<'_>, start: Start) {
     to.u64(start.slot.get());
 }
 
-fn take_start(from: &mut Reader<'_>) -> Read<Start> {
+fn take_start(from: &mut Reader<'_>) -> ReadResult<Start> {
     let ballot = Ballot {
         epoch: Epoch::new(from.counter()?),
         round: Round::new(from.counter()?),
@@ -89,10 +89,10 @@ fn put_grace(to: &mut Writer<'_>, grace: &Grace) {
 }
 
 /// Reads the numbers, which come first.
-pub(super) fn take_numbers(from: &mut Reader<'_>, machine: &mut Machine) -> Read<()> {
+pub(super) fn take_numbers(from: &mut Reader<'_>, machine: &mut Machine) -> ReadResult<()> {
     let found = from.u16()?;
     if !(VERSION_OF_FIRST_LEVEL..=VERSION).contains(&found) {
-        return Err(Fault::Version { found });
+        return Err(SnapshotReadError::Version { found });
     }
     from.version = found;
     machine.applied = Slot::new(from.u64()?);
@@ -114,7 +114,7 @@ pub(super) fn take_numbers(from: &mut Reader<'_>, machine: &mut Machine) -> Read
     Ok(())
 }
 
-fn take_level(from: &mut Reader<'_>) -> Read<Level> {
+fn take_level(from: &mut Reader<'_>) -> ReadResult<Level> {
     if from.version < 11 {
         return Ok(Level::FIRST);
     }
@@ -134,7 +134,7 @@ fn put_shared(to: &mut Writer<'_>, shared: &Shared) {
     }
 }
 
-fn take_shared(from: &mut Reader<'_>) -> Read<Shared> {
+fn take_shared(from: &mut Reader<'_>) -> ReadResult<Shared> {
     let bytes = from.long_string(CONFIG_BYTES_MAX)?;
     if bytes.is_empty() {
         return Ok(Shared::default());
@@ -143,7 +143,7 @@ fn take_shared(from: &mut Reader<'_>) -> Read<Shared> {
     Shared::parse(bytes).or_else(|_| from.bad(len, "a shared configuration", u64_of(len)))
 }
 
-fn take_grace(from: &mut Reader<'_>) -> Read<Grace> {
+fn take_grace(from: &mut Reader<'_>) -> ReadResult<Grace> {
     let (from_stamp, until) = (from.stamp()?, from.stamp()?);
     let is_given = from.bool()?;
     let given = from.stamp()?;
@@ -158,7 +158,7 @@ fn take_grace(from: &mut Reader<'_>) -> Read<Grace> {
 }
 
 /// Reads one zone. Zones are ordered by number.
-pub(super) fn take_zone(from: &mut Reader<'_>, machine: &mut Machine) -> Read<()> {
+pub(super) fn take_zone(from: &mut Reader<'_>, machine: &mut Machine) -> ReadResult<()> {
     let id = ZoneId::new(from.u32()?);
     if machine.zones.keys().next_back() >= Some(&id) {
         return from.bad(4, "a zone after the one before", id.get().into());
@@ -172,7 +172,7 @@ pub(super) fn take_zone(from: &mut Reader<'_>, machine: &mut Machine) -> Read<()
 }
 
 /// Reads the last sessions that operators ended.
-fn take_killed(from: &mut Reader<'_>) -> Read<VecDeque<SessionId>> {
+fn take_killed(from: &mut Reader<'_>) -> ReadResult<VecDeque<SessionId>> {
     let count = from.count(u64_of(KILLED_TOLD_MAX), "as many as are remembered")?;
     let killed = (0..count).map(|_| from.u128().map(SessionId::new));
     killed.collect()
@@ -194,7 +194,7 @@ fn put_command_id(to: &mut Writer<'_>, window: &AppliedCommands, says_silence: b
 }
 
 /// Reads one server's window. Windows are ordered by server number.
-pub(super) fn take_command_id(from: &mut Reader<'_>, machine: &mut Machine) -> Read<()> {
+pub(super) fn take_command_id(from: &mut Reader<'_>, machine: &mut Machine) -> ReadResult<()> {
     let node = NodeId::new(from.u64()?);
     if machine.command_ids.keys().next_back() >= Some(&node) {
         return from.bad(8, "a server after the one before", node.get());
@@ -234,7 +234,7 @@ fn put_work(to: &mut Writer<'_>, work: Work) {
 }
 
 /// Reads one item of pending work. Items are in the order in which they will be done.
-pub(super) fn take_work(from: &mut Reader<'_>, machine: &mut Machine) -> Read<()> {
+pub(super) fn take_work(from: &mut Reader<'_>, machine: &mut Machine) -> ReadResult<()> {
     let work = match from.u8()? {
         1 => Work::Queue(from.name()?),
         2 => Work::Session(from.name()?),

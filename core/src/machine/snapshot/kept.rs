@@ -3,7 +3,7 @@
 //! `kept!` lists what is in both, each with its number and its fields in order. The fields are a
 //! pattern when an answer is written, and an expression when it is read.
 
-use super::form::{Read, Reader, Writer};
+use super::form::{ReadResult, Reader, Writer};
 use super::records::{put_mode, take_mode, take_tags};
 use crate::ids::{Fence, SessionId, TicketId, Version};
 use crate::limits::{
@@ -12,7 +12,7 @@ use crate::limits::{
 };
 use crate::machine::UserFull;
 use crate::machine::answer::{Answer, Blocker, Refusal, Table};
-use crate::machine::digest::{Digest, unfit};
+use crate::machine::digest::{DigestInput, unfit};
 use crate::machine::schema::schema;
 use crate::machine::tags::Tags;
 use alloc::boxed::Box;
@@ -21,10 +21,10 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 /// A part of an answer that snapshots keep.
-pub(in crate::machine) trait Kept: Sized {
+pub(in crate::machine) trait SnapshotField: Sized {
     fn put(&self, to: &mut Writer<'_>);
-    fn take(from: &mut Reader<'_>) -> Read<Self>;
-    fn hash(&self, to: &mut Digest<'_>);
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self>;
+    fn hash(&self, to: &mut DigestInput<'_>);
 }
 
 macro_rules! kept {
@@ -35,7 +35,7 @@ macro_rules! kept {
         take($from:ident) { $($take_others:tt)* }
         hash($digest:ident) { $($hash_others:tt)* }
     ) => {
-        impl Kept for $enum {
+        impl SnapshotField for $enum {
             fn put(&self, $to: &mut Writer<'_>) {
                 match self {
                     $($($enum::$variant $shape => {
@@ -46,10 +46,10 @@ macro_rules! kept {
                 }
             }
 
-            fn take($from: &mut Reader<'_>) -> Read<Self> {
+            fn take($from: &mut Reader<'_>) -> ReadResult<Self> {
                 Ok(match $from.u8()? {
                     $($($number => {
-                        $(let $field = Kept::take($from)?;)*
+                        $(let $field = SnapshotField::take($from)?;)*
                         $enum::$variant $shape
                     })*)+
                     $($take_others)*
@@ -57,7 +57,7 @@ macro_rules! kept {
                 })
             }
 
-            fn hash(&self, $digest: &mut Digest<'_>) {
+            fn hash(&self, $digest: &mut DigestInput<'_>) {
                 match self {
                     $($($enum::$variant $shape => {
                         $digest.kind($number);
@@ -98,9 +98,9 @@ schema! { kept [kept!] {
     }
     take(from) {
         16 => Self::Killed {
-            session: Kept::take(from)?,
+            session: SnapshotField::take(from)?,
             identifier: Bytes::copy_from_slice(from.string(IDENTIFIER_BYTES_MAX)?),
-            remaining_ms: Kept::take(from)?,
+            remaining_ms: SnapshotField::take(from)?,
         },
     }
     hash(to) {
@@ -224,17 +224,17 @@ kept! {
 
 macro_rules! numbers {
     ($($type:ty: $width:ident $value:ident => $number:expr, $read:expr;)*) => {
-        $(impl Kept for $type {
+        $(impl SnapshotField for $type {
             fn put(&self, to: &mut Writer<'_>) {
                 let $value = *self;
                 to.$width($number);
             }
 
-            fn take(from: &mut Reader<'_>) -> Read<Self> {
+            fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
                 from.$width().map($read)
             }
 
-            fn hash(&self, to: &mut Digest<'_>) {
+            fn hash(&self, to: &mut DigestInput<'_>) {
                 let $value = *self;
                 to.number(u64::from($number));
             }
@@ -250,101 +250,101 @@ numbers! {
     Version: u64 value => value.get(), Self::new;
 }
 
-impl Kept for SessionId {
+impl SnapshotField for SessionId {
     fn put(&self, to: &mut Writer<'_>) {
         to.u128(self.get());
     }
 
-    fn take(from: &mut Reader<'_>) -> Read<Self> {
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
         from.u128().map(Self::new)
     }
 
-    fn hash(&self, to: &mut Digest<'_>) {
+    fn hash(&self, to: &mut DigestInput<'_>) {
         to.session(Some(*self));
     }
 }
 
-impl Kept for Option<u64> {
+impl SnapshotField for Option<u64> {
     fn put(&self, to: &mut Writer<'_>) {
         to.option(*self);
     }
 
-    fn take(from: &mut Reader<'_>) -> Read<Self> {
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
         from.option()
     }
 
-    fn hash(&self, to: &mut Digest<'_>) {
+    fn hash(&self, to: &mut DigestInput<'_>) {
         to.option(*self);
     }
 }
 
 /// The name of a holder.
-impl Kept for Bytes {
+impl SnapshotField for Bytes {
     fn put(&self, to: &mut Writer<'_>) {
         to.short_string(self);
     }
 
-    fn take(from: &mut Reader<'_>) -> Read<Self> {
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
         from.short_string(HOLDER_BYTES_MAX)
             .map(Self::copy_from_slice)
     }
 
-    fn hash(&self, to: &mut Digest<'_>) {
+    fn hash(&self, to: &mut DigestInput<'_>) {
         to.bytes(self);
     }
 }
 
-impl Kept for Tags {
+impl SnapshotField for Tags {
     fn put(&self, to: &mut Writer<'_>) {
         to.string(self.as_bytes());
     }
 
-    fn take(from: &mut Reader<'_>) -> Read<Self> {
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
         take_tags(from).map(Self::copied)
     }
 
-    fn hash(&self, to: &mut Digest<'_>) {
+    fn hash(&self, to: &mut DigestInput<'_>) {
         to.bytes(self.as_bytes());
     }
 }
 
-impl Kept for Table {
+impl SnapshotField for Table {
     fn put(&self, to: &mut Writer<'_>) {
         to.u8(self.number());
     }
 
-    fn take(from: &mut Reader<'_>) -> Read<Self> {
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
         from.one_of(&Self::ALL, Self::number, "a table, 1 to 8")
     }
 
-    fn hash(&self, to: &mut Digest<'_>) {
+    fn hash(&self, to: &mut DigestInput<'_>) {
         to.kind(self.number());
     }
 }
 
-impl Kept for Box<UserFull> {
+impl SnapshotField for Box<UserFull> {
     fn put(&self, to: &mut Writer<'_>) {
         self.max.put(to);
         to.short_string(self.user.as_bytes());
         to.short_string(self.zone.as_bytes());
     }
 
-    fn take(from: &mut Reader<'_>) -> Read<Self> {
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
         Ok(Self::new(UserFull {
-            max: Kept::take(from)?,
+            max: SnapshotField::take(from)?,
             user: take_text(from, PRINCIPAL_BYTES_MAX)?,
             zone: take_text(from, ZONE_NAME_BYTES_MAX)?,
         }))
     }
 
-    fn hash(&self, to: &mut Digest<'_>) {
+    fn hash(&self, to: &mut DigestInput<'_>) {
         self.max.hash(to);
         to.bytes(self.user.as_bytes());
         to.bytes(self.zone.as_bytes());
     }
 }
 
-fn take_text(from: &mut Reader<'_>, len_max: usize) -> Read<String> {
+fn take_text(from: &mut Reader<'_>, len_max: usize) -> ReadResult<String> {
     let bytes = from.short_string(len_max)?;
     match core::str::from_utf8(bytes) {
         Ok(text) => Ok(text.into()),
@@ -352,7 +352,7 @@ fn take_text(from: &mut Reader<'_>, len_max: usize) -> Read<String> {
     }
 }
 
-impl Kept for Vec<Blocker> {
+impl SnapshotField for Vec<Blocker> {
     fn put(&self, to: &mut Writer<'_>) {
         let Ok(count) = u8::try_from(self.len()) else {
             panic!("a refusal names few blockers");
@@ -366,23 +366,23 @@ impl Kept for Vec<Blocker> {
         }
     }
 
-    fn take(from: &mut Reader<'_>) -> Read<Self> {
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
         let count = from.u8()?;
         if usize::from(count) > BLOCKERS_SHOWN_MAX.max(CIRCLE_SHOWN_MAX) {
             return from.bad(1, "as many blockers as are shown", count.into());
         }
         let blocker = |_| {
             Ok(Blocker {
-                fence: Kept::take(from)?,
+                fence: SnapshotField::take(from)?,
                 mode: take_mode(from)?,
-                holder: Kept::take(from)?,
-                delay_ms: Kept::take(from)?,
+                holder: SnapshotField::take(from)?,
+                delay_ms: SnapshotField::take(from)?,
             })
         };
         (0..count).map(blocker).collect()
     }
 
-    fn hash(&self, to: &mut Digest<'_>) {
+    fn hash(&self, to: &mut DigestInput<'_>) {
         for blocker in self {
             blocker.holder.hash(to);
             blocker.fence.hash(to);

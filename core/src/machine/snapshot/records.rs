@@ -3,7 +3,7 @@
 //!
 //! The numbers of the kinds must never change. `tests/vectors/snapshot.txt` holds golden bytes.
 
-use super::form::{Read, Reader, Writer};
+use super::form::{ReadResult, Reader, Writer};
 use super::users::{put_user, take_user};
 use crate::ids::{Fence, RequestId, RequestSeq, TicketId, Version, ZoneId};
 use crate::limits::{
@@ -14,8 +14,8 @@ use crate::machine::callers::{Callers, Presence, SERVERS_MAX};
 use crate::machine::command::{CommandId, Life, Mode};
 use crate::machine::holder_counts::{HolderCounts, PackedMode};
 use crate::machine::key::Key;
-use crate::machine::list::Link;
-use crate::machine::order::Node;
+use crate::machine::list::RingLinks;
+use crate::machine::order::TreeLinks;
 use crate::machine::parts::Part;
 use crate::machine::state::{
     Expiry, Grant, GrantOptions, GrantState, Hold, Lock, LockMetadata, Outcome, QueueEntry,
@@ -29,16 +29,16 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 /// A table's record, as bytes.
-pub(super) trait Record: Sized {
+pub(super) trait SnapshotRecord: Sized {
     fn put(&self, to: &mut Writer<'_>);
 
     /// Reads the record for the slot `at`. Its references are not checked.
-    fn take(from: &mut Reader<'_>, at: Ref<Self>) -> Read<Self>;
+    fn take(from: &mut Reader<'_>, at: Ref<Self>) -> ReadResult<Self>;
 }
 
 /// Only the capacity of permits, which cannot be computed. Zero means a lock that is shared by
 /// modes.
-impl Record for HolderCounts {
+impl SnapshotRecord for HolderCounts {
     fn put(&self, to: &mut Writer<'_>) {
         to.u32(match self {
             Self::Modes(_) => 0,
@@ -46,7 +46,7 @@ impl Record for HolderCounts {
         });
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> Read<Self> {
+    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         match from.u32()? {
             0 => Ok(Self::beside(false)),
             capacity if capacity <= PERMITS_MAX => Ok(Self::of_permits(capacity)),
@@ -55,14 +55,14 @@ impl Record for HolderCounts {
     }
 }
 
-impl Record for Lock {
+impl SnapshotRecord for Lock {
     fn put(&self, to: &mut Writer<'_>) {
         to.u32(self.zone.get());
         to.name_or_none(self.counts);
         to.string(&self.key);
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> Read<Self> {
+    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         let zone = ZoneId::new(from.u32()?);
         let counts = from.name_or_none()?;
         Ok(Self {
@@ -75,17 +75,17 @@ impl Record for Lock {
     }
 }
 
-impl Record for WaitQueue {
+impl SnapshotRecord for WaitQueue {
     fn put(&self, to: &mut Writer<'_>) {
         to.name(self.lock);
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> Read<Self> {
+    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         from.name().map(Self::empty)
     }
 }
 
-impl Record for LockMetadata {
+impl SnapshotRecord for LockMetadata {
     fn put(&self, to: &mut Writer<'_>) {
         to.u32(self.zone.get());
         to.u64(self.version.get());
@@ -95,7 +95,7 @@ impl Record for LockMetadata {
         texts.iter().for_each(|text| to.string(text));
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> Read<Self> {
+    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         Ok(Self {
             zone: ZoneId::new(from.u32()?),
             version: Version::new(from.u64()?),
@@ -110,7 +110,7 @@ impl Record for LockMetadata {
 }
 
 /// Reads typed pairs in canonical form; may be empty.
-pub(super) fn take_tags<'a>(from: &mut Reader<'a>) -> Read<&'a [u8]> {
+pub(super) fn take_tags<'a>(from: &mut Reader<'a>) -> ReadResult<&'a [u8]> {
     let tags = from.string(TAGS_BYTES_MAX)?;
     if Tags::check(tags).is_err() {
         let len = u64_of(tags.len());
@@ -119,7 +119,7 @@ pub(super) fn take_tags<'a>(from: &mut Reader<'a>) -> Read<&'a [u8]> {
     Ok(tags)
 }
 
-fn take_key<'a>(from: &mut Reader<'a>) -> Read<&'a [u8]> {
+fn take_key<'a>(from: &mut Reader<'a>) -> ReadResult<&'a [u8]> {
     let key = from.string(KEY_BYTES_MAX)?;
     if Key::check(key).is_err() {
         let len = u64_of(key.len());
@@ -128,7 +128,7 @@ fn take_key<'a>(from: &mut Reader<'a>) -> Read<&'a [u8]> {
     Ok(key)
 }
 
-impl Record for Request {
+impl SnapshotRecord for Request {
     fn put(&self, to: &mut Writer<'_>) {
         to.u32(self.zone.get());
         to.u128(self.id.get());
@@ -137,7 +137,7 @@ impl Record for Request {
         self.outcome.put(to);
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> Read<Self> {
+    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         Ok(Self {
             zone: ZoneId::new(from.u32()?),
             id: RequestId::new(from.u128()?),
@@ -148,7 +148,7 @@ impl Record for Request {
     }
 }
 
-impl Record for Grant {
+impl SnapshotRecord for Grant {
     fn put(&self, to: &mut Writer<'_>) {
         to.u64(self.fence.get());
         to.stamp(self.since);
@@ -161,7 +161,7 @@ impl Record for Grant {
         put_state(to, &self.state);
     }
 
-    fn take(from: &mut Reader<'_>, at: Ref<Self>) -> Read<Self> {
+    fn take(from: &mut Reader<'_>, at: Ref<Self>) -> ReadResult<Self> {
         let (fence, since) = (Fence::new(from.u64()?), from.stamp()?);
         let (zone, request) = (ZoneId::new(from.u32()?), from.name_or_none()?);
         let (entered, delay_ms) = (take_entered(from)?, take_delay(from)?);
@@ -223,7 +223,7 @@ fn put_expiry(to: &mut Writer<'_>, expiry: &Expiry) {
     }
 }
 
-fn take_state(kind: u8, from: &mut Reader<'_>, at: Ref<Grant>) -> Read<GrantState> {
+fn take_state(kind: u8, from: &mut Reader<'_>, at: Ref<Grant>) -> ReadResult<GrantState> {
     Ok(match kind {
         4 => GrantState::Lost {
             until: from.stamp()?,
@@ -250,7 +250,7 @@ fn take_state(kind: u8, from: &mut Reader<'_>, at: Ref<Grant>) -> Read<GrantStat
     })
 }
 
-fn take_expiry(number: u8, from: &mut Reader<'_>, at: Ref<Grant>) -> Read<Expiry> {
+fn take_expiry(number: u8, from: &mut Reader<'_>, at: Ref<Grant>) -> ReadResult<Expiry> {
     Ok(match number {
         1 => Expiry::Lease {
             deadline: from.stamp()?,
@@ -258,7 +258,7 @@ fn take_expiry(number: u8, from: &mut Reader<'_>, at: Ref<Grant>) -> Read<Expiry
         },
         2 => Expiry::Session {
             session: from.name()?,
-            beside: Link::alone(at),
+            beside: RingLinks::alone(at),
         },
         3 => Expiry::Static {
             until: ClusterTime::MAX,
@@ -271,13 +271,13 @@ fn take_expiry(number: u8, from: &mut Reader<'_>, at: Ref<Grant>) -> Read<Expiry
     })
 }
 
-fn take_entered(from: &mut Reader<'_>) -> Read<u16> {
+fn take_entered(from: &mut Reader<'_>) -> ReadResult<u16> {
     let entered = from.u32()?;
     u16::try_from(entered)
         .or_else(|_| from.bad(4, "as often as a grant is entered", entered.into()))
 }
 
-fn take_delay(from: &mut Reader<'_>) -> Read<u16> {
+fn take_delay(from: &mut Reader<'_>) -> ReadResult<u16> {
     let delay_ms = from.u16()?;
     if u64::from(delay_ms) > LOCK_DELAY_MS_MAX {
         return from.bad(2, "a lock delay of at most 60 s", delay_ms.into());
@@ -285,43 +285,43 @@ fn take_delay(from: &mut Reader<'_>) -> Read<u16> {
     Ok(delay_ms)
 }
 
-fn take_priority(from: &mut Reader<'_>) -> Read<u8> {
+fn take_priority(from: &mut Reader<'_>) -> ReadResult<u8> {
     match from.u8()? {
         priority if priority <= PRIORITY_MAX => Ok(priority),
         other => from.bad(1, "a priority, 0 to 9", other.into()),
     }
 }
 
-impl Record for Hold {
+impl SnapshotRecord for Hold {
     fn put(&self, to: &mut Writer<'_>) {
         to.name(self.grant);
         to.name(self.lock);
         to.u32(self.packed_mode.raw());
     }
 
-    fn take(from: &mut Reader<'_>, at: Ref<Self>) -> Read<Self> {
+    fn take(from: &mut Reader<'_>, at: Ref<Self>) -> ReadResult<Self> {
         Ok(Self {
             grant: from.name()?,
             lock: from.name()?,
-            beside: Link::alone(at),
+            beside: RingLinks::alone(at),
             next: None,
             packed_mode: take_packed_mode(from)?,
         })
     }
 }
 
-impl Record for QueueEntry {
+impl SnapshotRecord for QueueEntry {
     fn put(&self, to: &mut Writer<'_>) {
         to.name(self.ticket);
         to.name(self.queue);
         to.u32(self.packed_mode.raw());
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> Read<Self> {
+    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         Ok(Self {
             ticket: from.name()?,
             queue: from.name()?,
-            node: Node::alone(),
+            node: TreeLinks::alone(),
             next: None,
             packed_mode: take_packed_mode(from)?,
             old: None,
@@ -329,7 +329,7 @@ impl Record for QueueEntry {
     }
 }
 
-impl Record for Ticket {
+impl SnapshotRecord for Ticket {
     fn put(&self, to: &mut Writer<'_>) {
         to.u64(self.id.get());
         to.u32(self.zone.get());
@@ -365,7 +365,7 @@ impl Record for Ticket {
         }
     }
 
-    fn take(from: &mut Reader<'_>, at: Ref<Self>) -> Read<Self> {
+    fn take(from: &mut Reader<'_>, at: Ref<Self>) -> ReadResult<Self> {
         let (id, zone) = (TicketId::new(from.u64()?), ZoneId::new(from.u32()?));
         let (life, holder) = (take_life(from)?, from.short_string(HOLDER_BYTES_MAX)?);
         let (since, deadline) = (from.stamp()?, from.stamp()?);
@@ -392,7 +392,7 @@ impl Record for Ticket {
             3 => Requester::Session {
                 session: from.name()?,
                 seq: RequestSeq::new(from.u64()?),
-                beside: Link::alone(at),
+                beside: RingLinks::alone(at),
             },
             other => return from.bad(1, "whose ticket, 1 to 6", other.into()),
         };
@@ -423,7 +423,7 @@ fn put_callers(to: &mut Writer<'_>, callers: &Callers) {
     }
 }
 
-fn take_callers(from: &mut Reader<'_>) -> Read<Callers> {
+fn take_callers(from: &mut Reader<'_>) -> ReadResult<Callers> {
     let until = from.stamp()?;
     let expected = "the presence of a caller, 0 to 2";
     let state = from.one_of(&Presence::ALL, Presence::number, expected)?;
@@ -447,7 +447,7 @@ fn put_command_ids(to: &mut Writer<'_>, command_ids: &[CommandId]) {
     }
 }
 
-fn take_command_ids(from: &mut Reader<'_>, most: usize) -> Read<Vec<CommandId>> {
+fn take_command_ids(from: &mut Reader<'_>, most: usize) -> ReadResult<Vec<CommandId>> {
     let count = from.u32()?;
     let mut command_ids: Vec<CommandId> = Vec::new();
     for _ in 0..count {
@@ -460,7 +460,7 @@ fn take_command_ids(from: &mut Reader<'_>, most: usize) -> Read<Vec<CommandId>> 
     Ok(command_ids)
 }
 
-fn take_others(from: &mut Reader<'_>) -> Read<Vec<Part>> {
+fn take_others(from: &mut Reader<'_>) -> ReadResult<Vec<Part>> {
     let count = from.u32()?;
     let mut others: Vec<Part> = Vec::new();
     for _ in 0..count {
@@ -483,7 +483,7 @@ pub(super) fn put_mode(to: &mut Writer<'_>, mode: Mode) {
     }
 }
 
-fn take_packed_mode(from: &mut Reader<'_>) -> Read<PackedMode> {
+fn take_packed_mode(from: &mut Reader<'_>) -> ReadResult<PackedMode> {
     let raw = from.u32()?;
     match PackedMode::from_raw(raw) {
         Some(packed_mode) => Ok(packed_mode),
@@ -491,7 +491,7 @@ fn take_packed_mode(from: &mut Reader<'_>) -> Read<PackedMode> {
     }
 }
 
-pub(super) fn take_mode(from: &mut Reader<'_>) -> Read<Mode> {
+pub(super) fn take_mode(from: &mut Reader<'_>) -> ReadResult<Mode> {
     match from.u8()? {
         1 => Ok(Mode::Exclusive),
         2 => Ok(Mode::Shared),
@@ -522,7 +522,7 @@ fn put_life(to: &mut Writer<'_>, life: Life) {
     }
 }
 
-fn take_life(from: &mut Reader<'_>) -> Read<Life> {
+fn take_life(from: &mut Reader<'_>) -> ReadResult<Life> {
     match from.u8()? {
         1 => Ok(Life::Lease {
             ttl_ms: from.u64()?,

@@ -6,7 +6,7 @@
 //! A witness reads only what comes first, up to the numbers of applied commands. Of the rest it only
 //! checks the hash in the snapshot's id.
 
-use super::form::{Fault, Read, Reader};
+use super::form::{ReadResult, Reader, SnapshotReadError};
 use super::hash_chunk;
 use super::head;
 use super::sections::{Section, TableSection};
@@ -200,16 +200,16 @@ impl Restore {
                     let left = u64_of(from.left());
                     return Err(self.bad(from.at(), "the end", left));
                 }
-                Err(Fault::Ends) => {
+                Err(SnapshotReadError::Ends) => {
                     from.back_to(start);
                     return Ok(());
                 }
-                Err(Fault::Bad {
+                Err(SnapshotReadError::Bad {
                     at,
                     expected,
                     found,
                 }) => return Err(self.bad(at, expected, found)),
-                Err(Fault::Version { found }) => {
+                Err(SnapshotReadError::Version { found }) => {
                     let expected = head::VERSION;
                     return Err(RestoreError::Version { found, expected });
                 }
@@ -226,7 +226,7 @@ impl Restore {
     }
 
     /// Reads one item: the count of a section, the mask of a group, or a record.
-    fn item(&mut self, from: &mut Reader<'_>) -> Read<()> {
+    fn item(&mut self, from: &mut Reader<'_>) -> ReadResult<()> {
         match self.section {
             Section::Numbers => {
                 head::take_numbers(from, &mut self.machine)?;
@@ -244,8 +244,8 @@ impl Restore {
     fn listed(
         &mut self,
         from: &mut Reader<'_>,
-        take: fn(&mut Reader<'_>, &mut Machine) -> Read<()>,
-    ) -> Read<()> {
+        take: fn(&mut Reader<'_>, &mut Machine) -> ReadResult<()>,
+    ) -> ReadResult<()> {
         let Some(left) = self.left_or_read(from)? else {
             return Ok(());
         };
@@ -254,7 +254,7 @@ impl Restore {
         Ok(())
     }
 
-    fn record(&mut self, from: &mut Reader<'_>, table: &TableSection) -> Read<()> {
+    fn record(&mut self, from: &mut Reader<'_>, table: &TableSection) -> ReadResult<()> {
         if self.mask == 0 {
             return self.next_group(from);
         }
@@ -268,7 +268,7 @@ impl Restore {
     }
 
     /// Reads the mask of the next group. The last group is never empty.
-    fn next_group(&mut self, from: &mut Reader<'_>) -> Read<()> {
+    fn next_group(&mut self, from: &mut Reader<'_>) -> ReadResult<()> {
         let Some(left) = self.left_or_read(from)? else {
             self.group = 0;
             return Ok(());
@@ -287,7 +287,7 @@ impl Restore {
 
     /// Returns how many items follow the next one. `None` if it read the count instead, or if the
     /// section has ended.
-    fn left_or_read(&mut self, from: &mut Reader<'_>) -> Read<Option<u32>> {
+    fn left_or_read(&mut self, from: &mut Reader<'_>) -> ReadResult<Option<u32>> {
         match self.left {
             None => self.left = Some(from.u32()?),
             Some(0) => {

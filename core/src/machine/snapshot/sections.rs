@@ -1,7 +1,7 @@
 //! The sections of a snapshot, in order. Writing, reading and hashing all follow [`TABLES`].
 
-use super::form::{Read, Reader, Writer};
-use super::stored::Stored;
+use super::form::{ReadResult, Reader, Writer};
+use super::stored::Restorable;
 use crate::machine::holder_counts::HolderCounts;
 use crate::machine::state::{
     Grant, Hold, Lock, LockMetadata, QueueEntry, Request, Session, Ticket, User, WaitQueue,
@@ -36,11 +36,11 @@ pub(super) struct TableSection {
     /// Writes the whole table at once.
     pub(super) put: fn(&Machine, &mut Writer<'_>),
     /// Reads the record for a slot, checks it, and adds it.
-    pub(super) take: fn(&mut Machine, &mut Reader<'_>, usize) -> Read<()>,
+    pub(super) take: fn(&mut Machine, &mut Reader<'_>, usize) -> ReadResult<()>,
 }
 
 impl TableSection {
-    const fn of<T: Stored>(since: u16) -> Self {
+    const fn of<T: Restorable>(since: u16) -> Self {
         Self {
             since,
             open: |machine| T::table_mut(machine).open(),
@@ -51,7 +51,7 @@ impl TableSection {
     }
 }
 
-fn sweep<T: Stored>(machine: &mut Machine, out: &mut Vec<u8>) -> Option<usize> {
+fn sweep<T: Restorable>(machine: &mut Machine, out: &mut Vec<u8>) -> Option<usize> {
     let start = out.len();
     let mut to = Writer(out);
     to.u64(0);
@@ -65,7 +65,7 @@ fn sweep<T: Stored>(machine: &mut Machine, out: &mut Vec<u8>) -> Option<usize> {
     usize::try_from(used.count_ones()).ok()
 }
 
-fn put<T: Stored>(machine: &Machine, to: &mut Writer<'_>) {
+fn put<T: Restorable>(machine: &Machine, to: &mut Writer<'_>) {
     to.count(T::table(machine).len());
     for (at, record) in T::table(machine).iter() {
         to.name(at);
@@ -73,7 +73,11 @@ fn put<T: Stored>(machine: &Machine, to: &mut Writer<'_>) {
     }
 }
 
-fn take<T: Stored>(machine: &mut Machine, from: &mut Reader<'_>, slot: usize) -> Read<()> {
+fn take<T: Restorable>(
+    machine: &mut Machine,
+    from: &mut Reader<'_>,
+    slot: usize,
+) -> ReadResult<()> {
     let Some(at) = u32::try_from(slot + 1).ok().and_then(Ref::from_raw) else {
         return from.bad(0, "a slot below 2^32 - 1", u64_of(slot));
     };

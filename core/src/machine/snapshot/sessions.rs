@@ -1,8 +1,8 @@
 //! Sessions as bytes.
 
 use super::answers::{put_answers, take_answers};
-use super::form::{Read, Reader, Writer};
-use super::records::Record;
+use super::form::{ReadResult, Reader, Writer};
+use super::records::SnapshotRecord;
 use crate::ids::{Fence, RequestSeq, SessionId, ZoneId};
 use crate::limits::{HELD_UP_BY_MAX, IDENTIFIER_BYTES_MAX, TAKEN_MAX};
 use crate::machine::connections::{SessionConnections, Support};
@@ -19,7 +19,7 @@ const CONNECTED: u8 = 8;
 /// A flag in the same byte: a user opened the session.
 const OWNED: u8 = 16;
 
-impl Record for Session {
+impl SnapshotRecord for Session {
     fn put(&self, to: &mut Writer<'_>) {
         to.u128(self.id.get());
         to.u32(self.zone.get());
@@ -48,7 +48,7 @@ impl Record for Session {
         put_answers(to, &self.answers);
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> Read<Self> {
+    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         let id = SessionId::new(from.u128()?);
         let zone = ZoneId::new(from.u32()?);
         let ttl_ms = from.u32()?;
@@ -84,7 +84,7 @@ impl Record for Session {
 }
 
 /// Reads the hash of the user that opened a session. Without a user there is none.
-fn take_owner(from: &mut Reader<'_>) -> Read<u64> {
+fn take_owner(from: &mut Reader<'_>) -> ReadResult<u64> {
     match from.u64()? {
         0 => from.bad(8, "the hash of a user", 0),
         owner => Ok(owner),
@@ -101,7 +101,7 @@ fn put_connections(to: &mut Writer<'_>, connections: &SessionConnections) {
 }
 
 /// Reads which servers support a session. They are ordered by server number.
-fn take_connections(from: &mut Reader<'_>) -> Read<Box<SessionConnections>> {
+fn take_connections(from: &mut Reader<'_>) -> ReadResult<Box<SessionConnections>> {
     let grace_ms = from.u32()?;
     let count = from.count(u64_of(HELD_UP_BY_MAX), "as many as hold up one session")?;
     let mut servers: Vec<Support> = Vec::new();
@@ -117,7 +117,7 @@ fn take_connections(from: &mut Reader<'_>) -> Read<Box<SessionConnections>> {
 }
 
 /// Reads the grants that operators took from a session or revoked.
-fn take_taken(from: &mut Reader<'_>) -> Read<Vec<Fence>> {
+fn take_taken(from: &mut Reader<'_>) -> ReadResult<Vec<Fence>> {
     let count = from.count(u64_of(TAKEN_MAX), "as many as are taken from one session")?;
     (0..count).map(|_| from.u64().map(Fence::new)).collect()
 }

@@ -1,10 +1,12 @@
 //! Checks the records that were read, before they are put into their tables.
 
-use super::records::Record;
+use super::records::SnapshotRecord;
 use crate::ids::{Fence, Version, ZoneId};
 use crate::machine::Machine;
 use crate::machine::holder_counts::{HolderCounts, PackedMode};
-use crate::machine::state::{Grant, Hold, Lock, LockMetadata, QueueEntry, Request, Session, Ticket, User, WaitQueue};
+use crate::machine::state::{
+    Grant, Hold, Lock, LockMetadata, QueueEntry, Request, Session, Ticket, User, WaitQueue,
+};
 use crate::machine::store::Tabled;
 use crate::machine::table::Ref;
 
@@ -12,7 +14,7 @@ use crate::machine::table::Ref;
 type Expected = Result<(), &'static str>;
 
 /// A record of a table: what it requires, and how it is added.
-pub(super) trait Stored: Record + Tabled {
+pub(super) trait Restorable: SnapshotRecord + Tabled {
     /// Checks that all records it refers to exist.
     fn check(&self, machine: &Machine) -> Expected;
 
@@ -34,13 +36,13 @@ fn has<T: Tabled>(machine: &Machine, at: Option<Ref<T>>, expected: &'static str)
     there(is_there, expected)
 }
 
-impl Stored for HolderCounts {
+impl Restorable for HolderCounts {
     fn check(&self, _: &Machine) -> Expected {
         Ok(())
     }
 }
 
-impl Stored for LockMetadata {
+impl Restorable for LockMetadata {
     fn check(&self, machine: &Machine) -> Expected {
         has_zone(machine, self.zone)?;
         let is_blank = self.is_blank();
@@ -75,14 +77,14 @@ fn is_shared_so(
     there(fits, "a share as the lock's are")
 }
 
-impl Stored for Lock {
+impl Restorable for Lock {
     fn check(&self, machine: &Machine) -> Expected {
         has(machine, self.counts, "an existing count of holders")?;
         has_zone(machine, self.zone)
     }
 }
 
-impl Stored for WaitQueue {
+impl Restorable for WaitQueue {
     fn check(&self, machine: &Machine) -> Expected {
         let lock = machine.locks.peek(self.lock);
         there(
@@ -96,7 +98,7 @@ impl Stored for WaitQueue {
     }
 }
 
-impl Stored for Session {
+impl Restorable for Session {
     fn check(&self, machine: &Machine) -> Expected {
         has_zone(machine, self.zone)?;
         let connections = self.connections.as_ref();
@@ -107,19 +109,19 @@ impl Stored for Session {
     }
 }
 
-impl Stored for Request {
+impl Restorable for Request {
     fn check(&self, machine: &Machine) -> Expected {
         has_zone(machine, self.zone)
     }
 }
 
-impl Stored for User {
+impl Restorable for User {
     fn check(&self, machine: &Machine) -> Expected {
         has_zone(machine, self.zone)
     }
 }
 
-impl Stored for Grant {
+impl Restorable for Grant {
     fn check(&self, machine: &Machine) -> Expected {
         has_zone(machine, self.zone)?;
         has(machine, self.session(), "an existing session")?;
@@ -128,7 +130,7 @@ impl Stored for Grant {
     }
 }
 
-impl Stored for Hold {
+impl Restorable for Hold {
     fn check(&self, machine: &Machine) -> Expected {
         has(machine, Some(self.grant), "an existing grant")?;
         has(machine, Some(self.lock), "an existing lock")?;
@@ -136,7 +138,7 @@ impl Stored for Hold {
     }
 }
 
-impl Stored for QueueEntry {
+impl Restorable for QueueEntry {
     fn check(&self, machine: &Machine) -> Expected {
         let ticket = machine.tickets.peek(self.ticket);
         there(ticket.is_some(), "an existing ticket")?;
@@ -147,7 +149,7 @@ impl Stored for QueueEntry {
     }
 }
 
-impl Stored for Ticket {
+impl Restorable for Ticket {
     fn check(&self, machine: &Machine) -> Expected {
         has_zone(machine, self.zone)?;
         has(machine, self.session(), "an existing session")?;

@@ -1,19 +1,19 @@
 //! Users as bytes, and references to them. A cluster without users writes neither.
 
-use super::form::{Read, Reader, Writer};
-use super::records::Record;
+use super::form::{ReadResult, Reader, Writer};
+use super::records::SnapshotRecord;
 use crate::ids::ZoneId;
 use crate::limits::PRINCIPAL_BYTES_MAX;
 use crate::machine::state::User;
 use crate::machine::table::Ref;
 
-impl Record for User {
+impl SnapshotRecord for User {
     fn put(&self, to: &mut Writer<'_>) {
         to.u32(self.zone.get());
         to.short_string(&self.name);
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> Read<Self> {
+    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         Ok(Self {
             zone: ZoneId::new(from.u32()?),
             name: from.short_string(PRINCIPAL_BYTES_MAX)?.into(),
@@ -33,7 +33,7 @@ pub(super) fn put_user(to: &mut Writer<'_>, user: Option<Ref<User>>) {
 }
 
 /// The user, if any, and the kind that follows.
-pub(super) fn take_user(from: &mut Reader<'_>) -> Read<(Option<Ref<User>>, u8)> {
+pub(super) fn take_user(from: &mut Reader<'_>) -> ReadResult<(Option<Ref<User>>, u8)> {
     match from.u8()? {
         OF_USER if from.version >= 11 => Ok((Some(from.name()?), from.u8()?)),
         kind => Ok((None, kind)),

@@ -7,7 +7,7 @@ use crate::ids::{Fence, ZoneId};
 use crate::machine::audit::{Checked, must};
 use crate::machine::holder_counts::PackedMode;
 use crate::machine::index::{Hasher, Index};
-use crate::machine::list::{self, Link};
+use crate::machine::list::{self, RingLinks};
 use crate::machine::named::NamedTable;
 use crate::machine::state::{Expiry, Grant, Hold, Lock, Session};
 use crate::machine::table::{Ref, Table};
@@ -41,12 +41,12 @@ fn entry_of(grants: &NamedTable<Grant>, hold: &Hold) -> Option<u64> {
 }
 
 /// The ring of the holds of one lock.
-fn of_lock(hold: &mut Hold) -> &mut Link<Hold> {
+fn of_lock(hold: &mut Hold) -> &mut RingLinks<Hold> {
     &mut hold.beside
 }
 
 /// The ring of the grants of one session.
-fn of_session(grant: &mut Grant) -> &mut Link<Grant> {
+fn of_session(grant: &mut Grant) -> &mut RingLinks<Grant> {
     let Some(Expiry::Session { beside, .. }) = grant.expiry_mut() else {
         panic!("only a session's grants are in its ring")
     };
@@ -201,7 +201,7 @@ impl Grants {
         self.holds.insert(Hold {
             grant,
             lock,
-            beside: Link::alone(at),
+            beside: RingLinks::alone(at),
             next: self.table.at_mut(grant).holds.replace(at),
             packed_mode,
         });

@@ -6,7 +6,7 @@ use crate::ids::ZoneId;
 use crate::machine::audit::{Checked, Violation, must};
 use crate::machine::hold::Wanted;
 use crate::machine::holder_counts::Conversions;
-use crate::machine::order::{self, Node, Side};
+use crate::machine::order::{self, Side, TreeLinks};
 use crate::machine::state::{Lock, QueueEntry, Ticket, WaitQueue};
 use crate::machine::table::{Ref, Table};
 use core::iter::successors;
@@ -109,7 +109,7 @@ impl Queues {
         let at = self.entries.insert(QueueEntry {
             ticket,
             queue,
-            node: Node::alone(),
+            node: TreeLinks::alone(),
             next,
             packed_mode: wanted.packed_mode,
             old: wanted.old,

@@ -6,7 +6,7 @@ use crate::ids::TicketId;
 use crate::machine::audit::{Checked, Violation, must};
 use crate::machine::callers::Callers;
 use crate::machine::index::Index;
-use crate::machine::list::{self, Link};
+use crate::machine::list::{self, RingLinks};
 use crate::machine::named::NamedTable;
 use crate::machine::state::{Grant, Requester, Session, Ticket};
 use crate::machine::table::Ref;
@@ -29,7 +29,7 @@ fn conversion_hash(grant: Ref<Grant>) -> u64 {
 }
 
 /// The ring of the tickets of one session.
-fn of_session(ticket: &mut Ticket) -> &mut Link<Ticket> {
+fn of_session(ticket: &mut Ticket) -> &mut RingLinks<Ticket> {
     let Requester::Session { beside, .. } = &mut ticket.requester else {
         panic!("only a session's tickets are in its ring")
     };

@@ -1,12 +1,12 @@
 //! Parses selectors.
 
-use super::{Compare, Node, Operand, SelectorError};
+use super::{Compare, Operand, SelectorError, SelectorExpr};
 use crate::limits::{SELECTOR_BYTES_MAX, SELECTOR_DEPTH_MAX, SELECTOR_TERMS_MAX};
 use crate::machine::key::{KeyError, PATH_NAME, RawPair, Reader, escaped, one_pair, tag_of};
 use alloc::string::String;
 use alloc::vec::Vec;
 
-type Read<T> = Result<T, SelectorError>;
+type ParseResult<T> = Result<T, SelectorError>;
 
 /// The comparison operators. Longer ones come first, so that none is read as the beginning of
 /// another.
@@ -19,7 +19,7 @@ const SIGNS: [(&str, Compare); 6] = [
     (">", Compare::More),
 ];
 
-pub(super) fn selector(text: &str) -> Read<Node> {
+pub(super) fn selector(text: &str) -> ParseResult<SelectorExpr> {
     if text.len() > SELECTOR_BYTES_MAX {
         return Err(SelectorError::TooLong { len: text.len() });
     }
@@ -50,20 +50,20 @@ impl Parser<'_> {
         SelectorError::Text { offset, expected }
     }
 
-    fn any(&mut self, depth: usize) -> Read<Node> {
+    fn any(&mut self, depth: usize) -> ParseResult<SelectorExpr> {
         let mut nodes = Vec::from([self.all(depth)?]);
         while self.take_word("or") {
             nodes.push(self.all(depth)?);
         }
-        Ok(one_or(nodes, Node::Any))
+        Ok(one_or(nodes, SelectorExpr::Any))
     }
 
-    fn all(&mut self, depth: usize) -> Read<Node> {
+    fn all(&mut self, depth: usize) -> ParseResult<SelectorExpr> {
         let mut nodes = Vec::from([self.term(depth)?]);
         while self.take_word("and") {
             nodes.push(self.term(depth)?);
         }
-        Ok(one_or(nodes, Node::All))
+        Ok(one_or(nodes, SelectorExpr::All))
     }
 
     /// Takes `word` if it comes next.
@@ -73,7 +73,7 @@ impl Parser<'_> {
         is_it && self.reader.skip(word)
     }
 
-    fn term(&mut self, depth: usize) -> Read<Node> {
+    fn term(&mut self, depth: usize) -> ParseResult<SelectorExpr> {
         self.reader.spaces();
         let offset = self.reader.at();
         if self.reader.skip("(") {
@@ -101,18 +101,18 @@ impl Parser<'_> {
         }
     }
 
-    fn compare(&mut self) -> Read<Compare> {
+    fn compare(&mut self) -> ParseResult<Compare> {
         let found = SIGNS.iter().find(|(sign, _)| self.reader.skip(sign));
         let (_, compare) = found.ok_or(self.wrong("= != < <= > >= or :"))?;
         self.reader.spaces();
         Ok(*compare)
     }
 
-    fn pair(&mut self, name: &str) -> Read<Node> {
+    fn pair(&mut self, name: &str) -> ParseResult<SelectorExpr> {
         let compare = self.compare()?;
         if compare == Compare::Is && self.take_word("any") {
             let name = escaped(name).into();
-            return Ok(Node::Types { name, bounds: None });
+            return Ok(SelectorExpr::Types { name, bounds: None });
         }
         let offset = self.reader.at();
         let value = self.reader.value().map_err(|why| within(offset, why))?;
@@ -124,10 +124,10 @@ impl Parser<'_> {
             value: pair.value.into(),
         });
         let pair = pair.last().ok_or(self.wrong("a pair"))?;
-        Ok(Node::Pair { pair, compare })
+        Ok(SelectorExpr::Pair { pair, compare })
     }
 
-    fn types(&mut self, name: &str) -> Read<Node> {
+    fn types(&mut self, name: &str) -> ParseResult<SelectorExpr> {
         let first = self.tag()?;
         let last = if self.reader.skip("..") {
             self.tag()?
@@ -136,17 +136,17 @@ impl Parser<'_> {
         };
         let name = escaped(name).into();
         let bounds = Some((first, last));
-        Ok(Node::Types { name, bounds })
+        Ok(SelectorExpr::Types { name, bounds })
     }
 
-    fn tag(&mut self) -> Read<u8> {
+    fn tag(&mut self) -> ParseResult<u8> {
         let wrong = self.wrong("a type, such as u8 or string");
         let is_letter = |letter: char| letter.is_ascii_alphanumeric();
         let word = self.reader.word(is_letter, "a type");
         word.ok().and_then(tag_of).ok_or(wrong)
     }
 
-    fn count(&mut self) -> Read<Node> {
+    fn count(&mut self) -> ParseResult<SelectorExpr> {
         let compare = self.compare()?;
         let wrong = self.wrong("a number of pairs");
         let digits = self
@@ -154,12 +154,12 @@ impl Parser<'_> {
             .word(|letter| letter.is_ascii_digit(), "a number");
         let pairs = digits.ok().and_then(|digits| digits.parse().ok());
         let pairs = pairs.ok_or(wrong)?;
-        Ok(Node::Count { compare, pairs })
+        Ok(SelectorExpr::Count { compare, pairs })
     }
 }
 
 /// Parses the name of a pair, with or without quotes.
-pub(in crate::query) fn name(reader: &mut Reader<'_>) -> Read<String> {
+pub(in crate::query) fn name(reader: &mut Reader<'_>) -> ParseResult<String> {
     let offset = reader.at();
     let name = if reader.rest().starts_with('"') {
         reader.quoted()
@@ -174,8 +174,8 @@ pub(in crate::query) fn name(reader: &mut Reader<'_>) -> Read<String> {
     Ok(name)
 }
 
-fn one_or(nodes: Vec<Node>, list: fn(Vec<Node>) -> Node) -> Node {
-    <[Node; 1]>::try_from(nodes).map_or_else(list, |[only]| only)
+fn one_or(nodes: Vec<SelectorExpr>, list: fn(Vec<SelectorExpr>) -> SelectorExpr) -> SelectorExpr {
+    <[SelectorExpr; 1]>::try_from(nodes).map_or_else(list, |[only]| only)
 }
 
 /// Describes an error in a name or a value that begins at `offset`.
