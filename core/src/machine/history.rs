@@ -7,7 +7,6 @@
 
 use super::Machine;
 use super::command::{Cause, Command, Mode, Write};
-use super::holder_counts::PackedMode;
 use super::key::Key;
 use super::state::{Grant, Lock, Ticket};
 use super::table::Ref;
@@ -162,7 +161,7 @@ pub enum Claim {
 
 /// An event without its texts.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Head {
+pub(crate) struct EventHead {
     pub(crate) moment: EventId,
     stamp: ClusterTime,
     what: What,
@@ -179,7 +178,7 @@ pub(crate) struct Head {
 /// The events of one zone. Adding one allocates memory only when it starts a new page.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct History {
-    heads: VecDeque<Head>,
+    heads: VecDeque<EventHead>,
     /// The texts, in the same order.
     pages: VecDeque<Vec<u8>>,
     /// The number of the first page.
@@ -204,7 +203,7 @@ pub(super) struct Histories {
     noted: u64,
 }
 
-impl Head {
+impl EventHead {
     /// The size of its texts.
     pub(crate) fn len(&self) -> usize {
         self.lens.iter().map(|len| usize::from(*len)).sum()
@@ -240,7 +239,7 @@ impl History {
     }
 
     /// The events after a position.
-    pub(crate) fn after(&self, moment: EventId) -> impl DoubleEndedIterator<Item = &Head> {
+    pub(crate) fn after(&self, moment: EventId) -> impl DoubleEndedIterator<Item = &EventHead> {
         let first = self.heads.partition_point(|head| head.moment <= moment);
         self.heads.range(first..)
     }
@@ -267,12 +266,12 @@ impl History {
     }
 
     /// The key of an event's lock, in canonical bytes.
-    pub(crate) fn key(&self, head: &Head) -> &[u8] {
+    pub(crate) fn key(&self, head: &EventHead) -> &[u8] {
         let [key, ..] = self.texts(head);
         key
     }
 
-    fn texts(&self, head: &Head) -> [&[u8]; 4] {
+    fn texts(&self, head: &EventHead) -> [&[u8]; 4] {
         let page = self.pages.get(head.page.wrapping_sub(self.page_first));
         let mut rest = page.and_then(|page| page.get(head.at..)).unwrap_or(&[]);
         head.lens.map(|len| {
@@ -283,7 +282,7 @@ impl History {
     }
 
     /// An event with its texts.
-    pub(crate) fn transition(&self, head: &Head) -> Transition {
+    pub(crate) fn transition(&self, head: &EventHead) -> Transition {
         let [key, holder, by, reason] = self.texts(head);
         let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
         Transition {
@@ -302,11 +301,14 @@ impl History {
         }
     }
 
-    /// Adds an event. The texts are the key, the holder's name, the operator's name and the reason.
-    fn push(&mut self, head: Head, texts: [&[u8]; 4]) {
+    /// Adds the event of a claim for one of its locks.
+    fn push(&mut self, event: &ClaimEvent<'_>, key: &[u8], mode: Mode, machine: &Machine) {
+        let cause = event.cause;
+        let (by, reason) = cause.map_or(("", ""), |cause| (&cause.by, &cause.reason));
+        let texts = [key, event.holder, by.as_bytes(), reason.as_bytes()];
         self.noted += 1;
         let last = self.heads.back().map_or(self.forgotten, |head| head.moment);
-        let slot = head.moment.slot;
+        let slot = machine.applied.next();
         let number = if last.slot == slot {
             last.number + 1
         } else {
@@ -323,12 +325,16 @@ impl History {
             at = text.len();
             texts.iter().for_each(|bytes| text.extend_from_slice(bytes));
         }
-        self.heads.push_back(Head {
+        self.heads.push_back(EventHead {
             moment: EventId { slot, number },
+            stamp: machine.stamp,
+            what: event.what,
+            claim: event.claim,
+            mode,
+            delay_ms: event.delay_ms,
             page,
             at,
             lens: texts.map(|text| u16::try_from(text.len()).unwrap_or_default()),
-            ..head
         });
     }
 
@@ -383,7 +389,9 @@ impl Machine {
             };
             let holds = machine.grants.holds_of(grant).map(|(_, hold)| hold);
             for hold in holds.filter(|hold| which(hold.lock)) {
-                machine.note_lock(history, &event, (hold.lock, hold.packed_mode));
+                let lock = machine.locks.at(hold.lock);
+                let mode = machine.locks.mode_of(lock, hold.packed_mode);
+                history.push(&event, &lock.key, mode, machine);
             }
         });
     }
@@ -419,7 +427,7 @@ impl Machine {
                 holder: holder.unwrap_or(&command.principal),
                 cause: None,
             };
-            machine.note_one(history, &event, (write.key.as_bytes(), Mode::Null));
+            history.push(&event, write.key.as_bytes(), Mode::Null, machine);
         });
     }
 
@@ -447,7 +455,9 @@ impl Machine {
             };
             let wanted = machine.wanted_by(ticket);
             for wanted in wanted.filter(|wanted| which(wanted.lock)) {
-                machine.note_lock(history, &event, (wanted.lock, wanted.packed_mode));
+                let lock = machine.locks.at(wanted.lock);
+                let mode = machine.locks.mode_of(lock, wanted.packed_mode);
+                history.push(&event, &lock.key, mode, machine);
             }
         });
     }
@@ -469,48 +479,13 @@ impl Machine {
         histories.noted += history.noted - before;
         if histories.of.len() > zones {
             // With another zone, each one has a smaller share.
-            let all = histories.of.keys().copied().collect::<Vec<ZoneId>>();
-            all.into_iter()
-                .for_each(|zone| histories.trim(zone, self.limits.history));
+            for zone in histories.of.keys().copied().collect::<Vec<ZoneId>>() {
+                histories.trim(zone, self.limits.history);
+            }
         } else {
             histories.trim(zone, self.limits.history);
         }
         self.histories = histories;
-    }
-
-    fn note_lock(
-        &self,
-        history: &mut History,
-        event: &ClaimEvent<'_>,
-        (lock, packed_mode): (Ref<Lock>, PackedMode),
-    ) {
-        let lock = self.locks.at(lock);
-        self.note_one(
-            history,
-            event,
-            (&lock.key, self.locks.mode_of(lock, packed_mode)),
-        );
-    }
-
-    fn note_one(&self, history: &mut History, event: &ClaimEvent<'_>, (key, mode): (&[u8], Mode)) {
-        let head = Head {
-            moment: EventId {
-                slot: self.applied.next(),
-                number: 0,
-            },
-            stamp: self.stamp,
-            what: event.what,
-            claim: event.claim,
-            mode,
-            delay_ms: event.delay_ms,
-            page: 0,
-            at: 0,
-            lens: [0; 4],
-        };
-        let cause = event.cause;
-        let (by, reason) = cause.map_or(("", ""), |cause| (&cause.by, &cause.reason));
-        let texts = [key, event.holder, by.as_bytes(), reason.as_bytes()];
-        history.push(head, texts);
     }
 
     /// How many events of locks were recorded since this server began to apply the log.
@@ -525,14 +500,10 @@ impl Machine {
 
     /// The events of each zone.
     pub(crate) fn histories(&self) -> impl Iterator<Item = (ZoneId, &History)> {
-        self.histories
-            .of
-            .iter()
-            .map(|(zone, history)| (*zone, history))
+        let all = self.histories.of.iter();
+        all.map(|(zone, history)| (*zone, history))
     }
-}
 
-impl Machine {
     /// The events of the selected locks of a zone after a position, or the latest ones.
     pub(crate) fn past(
         &self,
@@ -573,7 +544,10 @@ impl Machine {
 }
 
 /// The first events that fit in one answer, at least one, and whether more follow.
-fn page<'a>(found: impl Iterator<Item = &'a Head>, limit: usize) -> (Vec<&'a Head>, bool) {
+fn page<'a>(
+    found: impl Iterator<Item = &'a EventHead>,
+    limit: usize,
+) -> (Vec<&'a EventHead>, bool) {
     let (mut page, mut bytes) = (Vec::new(), 0);
     for head in found {
         bytes += head.len();

@@ -1,12 +1,12 @@
 //! The bytes to hash for the effects of an entry.
 
-use super::Digest;
+use super::DigestInput;
 use crate::config::ChangeConflict;
 use crate::machine::answer::{Event, Grant as Granted, Loss};
 use crate::machine::key::Key;
-use crate::machine::snapshot::kept::Kept;
+use crate::machine::snapshot::kept::SnapshotField;
 
-impl Digest<'_> {
+impl DigestInput<'_> {
     pub(super) fn event(&mut self, event: &Event) {
         match event {
             Event::Answered { command_id, answer } => {
@@ -88,7 +88,7 @@ impl Digest<'_> {
         self.option(grant.remaining_ms);
         self.kind(u8::from(grant.replayed));
         self.number(u64::from(grant.entered));
-        self.delay((grant.delay_ms > 0).then_some(grant.delay_ms));
+        self.later(9, (grant.delay_ms > 0).then_some(grant.delay_ms));
     }
 }
 

@@ -6,7 +6,7 @@ use crate::ids::ZoneId;
 use crate::machine::audit::{Checked, Violation, must};
 use crate::machine::hold::Wanted;
 use crate::machine::holder_counts::Conversions;
-use crate::machine::order::{self, Node};
+use crate::machine::order::{self, Side, TreeLinks};
 use crate::machine::state::{Lock, QueueEntry, Ticket, WaitQueue};
 use crate::machine::table::{Ref, Table};
 use core::iter::successors;
@@ -53,6 +53,26 @@ impl Queues {
         order::nth(&self.entries, queue.entries, queue.offered)
     }
 
+    /// The last entry in the queue of a lock.
+    pub(crate) fn last(&self, lock: &Lock) -> Option<Ref<QueueEntry>> {
+        order::last(&self.entries, self.of(lock)?.entries, |_| true)
+    }
+
+    /// The entry just before this one in its queue.
+    pub(crate) fn before(&self, at: Ref<QueueEntry>) -> Option<Ref<QueueEntry>> {
+        order::beside(&self.entries, at, Side::Before)
+    }
+
+    /// The entry just behind this one in its queue.
+    pub(crate) fn behind(&self, at: Ref<QueueEntry>) -> Option<Ref<QueueEntry>> {
+        order::beside(&self.entries, at, Side::After)
+    }
+
+    /// The number of entries before this one in its queue.
+    pub(crate) fn rank(&self, at: Ref<QueueEntry>) -> u32 {
+        order::rank(&self.entries, at)
+    }
+
     /// The queue entries of a claim, in the order of keys.
     pub(crate) fn entries_of(
         &self,
@@ -89,7 +109,7 @@ impl Queues {
         let at = self.entries.insert(QueueEntry {
             ticket,
             queue,
-            node: Node::alone(),
+            node: TreeLinks::alone(),
             next,
             packed_mode: wanted.packed_mode,
             old: wanted.old,
@@ -205,10 +225,8 @@ impl Queues {
             let is_sound = order::is_sound(&self.entries, queue.entries);
             must(is_sound, "a wait queue counts its entries")?;
         }
-        let zones = self
-            .entries
-            .iter()
-            .map(|(_, entry)| (tickets.at(entry.ticket).zone, 1));
+        let entries = self.entries.iter();
+        let zones = entries.map(|(_, entry)| (tickets.at(entry.ticket).zone, 1));
         must(self.waiting.counts(zones), "zones count waiting claims")
     }
 }

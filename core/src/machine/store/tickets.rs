@@ -6,7 +6,7 @@ use crate::ids::TicketId;
 use crate::machine::audit::{Checked, Violation, must};
 use crate::machine::callers::Callers;
 use crate::machine::index::Index;
-use crate::machine::list::{self, Link};
+use crate::machine::list::{self, RingLinks};
 use crate::machine::named::NamedTable;
 use crate::machine::state::{Grant, Requester, Session, Ticket};
 use crate::machine::table::Ref;
@@ -29,7 +29,7 @@ fn conversion_hash(grant: Ref<Grant>) -> u64 {
 }
 
 /// The ring of the tickets of one session.
-fn of_session(ticket: &mut Ticket) -> &mut Link<Ticket> {
+fn of_session(ticket: &mut Ticket) -> &mut RingLinks<Ticket> {
     let Requester::Session { beside, .. } = &mut ticket.requester else {
         panic!("only a session's tickets are in its ring")
     };
@@ -66,12 +66,7 @@ impl Tickets {
         self.table.set_timer(at);
         if let Some(session) = self.table.at(at).session() {
             let ring = &mut sessions.at_mut(session).tickets;
-            *ring = Some(list::push_back(
-                self.table.table_mut(),
-                *ring,
-                at,
-                of_session,
-            ));
+            *ring = Some(list::push_back(&mut self.table, *ring, at, of_session));
         }
     }
 
@@ -100,7 +95,7 @@ impl Tickets {
         }
         if let Some(session) = ticket.session() {
             let ring = &mut sessions.at_mut(session).tickets;
-            *ring = list::unlink(self.table.table_mut(), *ring, at, of_session);
+            *ring = list::unlink(&mut self.table, *ring, at, of_session);
         }
         self.table.remove(at)
     }
@@ -112,9 +107,7 @@ impl Tickets {
             "a ticket is found by its number",
         )?;
         let hash = |ticket: &Ticket| ticket.converts().map(conversion_hash);
-        let index = Index::of_table(self.table.table(), hash, |a, b| {
-            a.converts() == b.converts()
-        });
+        let index = Index::of_table(&self.table, hash, |a, b| a.converts() == b.converts());
         self.conversions = index.ok_or(Violation("a grant is converted once at a time"))?;
         let all = self.table.iter().map(|(at, ticket)| (ticket.id, at));
         let mut all: Vec<(TicketId, Ref<Ticket>)> = all.collect();
