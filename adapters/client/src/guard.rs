@@ -3,7 +3,6 @@
 use crate::driver::Command;
 use crate::error::Error;
 use crate::handle::Client;
-use crate::options::millis;
 use crate::watching::Watching;
 use bytes::Bytes;
 use std::future::{Future, pending, poll_fn};
@@ -19,6 +18,7 @@ use tenure_core::node::input::{Ask, Proof, Token, Verify};
 use tenure_core::query::{Claim, EventId, Scope, Transition, What};
 use tenure_core::time::HostTime;
 use tenure_core::wire::client::ServerMessage;
+use tenure_rt::clock::millis;
 use tenure_rt::select;
 use tenure_rt::sync::{OwnedSemaphorePermit, watch};
 

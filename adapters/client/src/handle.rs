@@ -5,7 +5,7 @@ use crate::driver::{CALLS_QUEUED_MAX, Command, Handle, Reply, Shown, WORDS_QUEUE
 use crate::election::Election;
 use crate::error::Error;
 use crate::lock::LockRequest;
-use crate::options::{Options, millis};
+use crate::options::Options;
 use bytes::Bytes;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,6 +20,7 @@ use tenure_core::machine::parts::Parts;
 use tenure_core::node::input::{Ask, Proof};
 use tenure_core::token::{Bound, PrivateKey, PublicKey, SessionText};
 use tenure_core::wire::client::ServerMessage;
+use tenure_rt::clock::millis;
 use tenure_rt::sync::mpsc::error::TrySendError;
 use tenure_rt::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 

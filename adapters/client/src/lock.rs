@@ -3,7 +3,6 @@
 use crate::error::Error;
 use crate::guard::Guard;
 use crate::handle::Client;
-use crate::options::millis;
 use crate::questions::Seen;
 use bytes::Bytes;
 use std::time::Duration;
@@ -16,6 +15,7 @@ use tenure_core::machine::parts::{Part, Parts};
 use tenure_core::machine::tags::Tags;
 use tenure_core::node::input::Ask;
 use tenure_core::wire::client::{Explained, ServerMessage};
+use tenure_rt::clock::millis;
 
 /// A request for a lock, to be completed by its methods. By default it is exclusive. It lasts as
 /// long as the client's session, or without a session for 30 s, renewed by the client.

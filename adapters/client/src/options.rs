@@ -9,6 +9,7 @@ use tenure_core::client::{SessionSettings, Settings};
 use tenure_core::ids::{ClusterId, TraceId};
 use tenure_core::token::{ApiKey, PrivateKey};
 use tenure_core::values::{bare, text};
+use tenure_rt::clock::millis;
 use tenure_rt::net::Dialer;
 
 /// The default for [`Options::patience`].
@@ -182,8 +183,4 @@ pub fn api_key_in(file: &Path) -> io::Result<String> {
     let bytes = std::fs::read(file).map_err(|error| said(error.kind(), &error))?;
     let key = text(&bytes).map_err(|error| said(io::ErrorKind::InvalidData, &error))?;
     Ok(bare(key).to_owned())
-}
-
-pub(crate) fn millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }

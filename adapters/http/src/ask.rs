@@ -8,7 +8,6 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tenure_core::ids::TraceId;
-use tenure_rt::clock;
 use tenure_rt::net::{Dialer, Stream, resolve_all};
 
 /// The maximum size of an answer. The largest one is the whole configuration, as JSON.
@@ -108,15 +107,8 @@ pub async fn ask_there(
 /// Connects to the first address that can be reached. A name may also have addresses that are gone,
 /// or to which this machine has no route.
 async fn connect(dialer: &Dialer, addresses: &[SocketAddr]) -> io::Result<Stream> {
-    let mut problem = io::ErrorKind::NotFound.into();
-    for address in addresses {
-        let connected = clock::timeout(CONNECT_PATIENCE, dialer.connect(*address)).await;
-        match connected.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())) {
-            Ok(stream) => return Ok(stream),
-            Err(error) => problem = error,
-        }
-    }
-    Err(problem)
+    let count = u32::try_from(addresses.len()).unwrap_or(u32::MAX);
+    dialer.dial_any(addresses, CONNECT_PATIENCE * count).await
 }
 
 /// Like [`ask_at`], for answers that are not JSON.

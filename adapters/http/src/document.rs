@@ -5,7 +5,6 @@ use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::Response;
 use serde::Serialize;
 use std::borrow::Cow;
-use std::time::Duration;
 use tenure_core::ids::{Fence, Slot};
 use tenure_core::machine::answer::Blocker;
 use tenure_core::machine::command::Mode;
@@ -132,10 +131,6 @@ pub(crate) fn ticket_of(claim: Claim) -> Option<String> {
         Claim::Grant(_) => None,
         Claim::Ticket(ticket) => Some(ticket.to_string()),
     }
-}
-
-pub(crate) fn millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 documents! {

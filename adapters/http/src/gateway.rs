@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tenure_core::config::Principal;
@@ -19,7 +19,7 @@ use tenure_core::node::output::{Failure, Reply};
 use tenure_core::token::{PublicKey, Token, TokenText};
 use tenure_host::{Conn, Full, NodeSender, Replies, Stopped};
 use tenure_rt::sync::Notify;
-use tenure_rt::{JoinHandle, clock, spawn};
+use tenure_rt::{JoinHandle, clock, lock, spawn};
 
 /// The pause before a failed release is repeated.
 const AGAIN_PAUSE: Duration = Duration::from_millis(250);
@@ -339,9 +339,4 @@ impl Calls {
             self.waiting.values_mut().for_each(Waiting::wake);
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // The data is consistent at every step, so a panic while it was locked does no harm.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -10,11 +10,11 @@ use hyper_util::rt::TokioIo;
 use std::future::{pending, poll_fn};
 use std::io;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
 use tenure_rt::net::Stream;
-use tenure_rt::select;
 use tenure_rt::sync::watch;
+use tenure_rt::{lock, select};
 
 /// The maximum number of bytes that a client may send after a request that waits. If it sends more,
 /// the connection is closed.
@@ -37,11 +37,6 @@ impl Socket {
         Self(Arc::new(Mutex::new(Heard { stream, ahead })))
     }
 
-    fn heard(&self) -> MutexGuard<'_, Heard> {
-        // The buffer is consistent at every step, so a panic while it was locked does no harm.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns when the client has disconnected while one of its requests was `waiting`.
     pub(crate) async fn hung_up(&self, waiting: &mut watch::Receiver<usize>) {
         loop {
@@ -49,7 +44,7 @@ impl Socket {
                 return pending().await; // the connection is about to end
             }
             select! { biased;
-                () = poll_fn(|context| self.heard().poll_end(context)) => return,
+                () = poll_fn(|context| lock(&self.0).poll_end(context)) => return,
                 _ = waiting.wait_for(|count| *count == 0) => {}
             }
         }
@@ -78,7 +73,7 @@ impl Read for Socket {
         context: &mut Context<'_>,
         mut buffer: ReadBufCursor<'_>,
     ) -> Poll<io::Result<()>> {
-        let mut heard = self.heard();
+        let mut heard = lock(&self.0);
         if heard.ahead.is_empty() {
             return Pin::new(&mut heard.stream).poll_read(context, buffer);
         }
@@ -94,15 +89,15 @@ impl Write for Socket {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.heard().stream).poll_write(context, bytes)
+        Pin::new(&mut lock(&self.0).stream).poll_write(context, bytes)
     }
 
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.heard().stream).poll_flush(context)
+        Pin::new(&mut lock(&self.0).stream).poll_flush(context)
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.heard().stream).poll_shutdown(context)
+        Pin::new(&mut lock(&self.0).stream).poll_shutdown(context)
     }
 }
 

@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenure_core::config::Identity;
 use tenure_core::ids::ZoneId;
 use tenure_core::query::{EventId, EventQuery};
 use tenure_core::time::HostTime;
-use tenure_rt::clock;
 use tenure_rt::sync::OnceCell;
+use tenure_rt::{clock, lock};
 
 /// The maximum number of pages that are kept while listeners wait for them or read them.
 const KEPT: usize = 64;
@@ -52,7 +52,7 @@ impl Pages {
     }
 
     fn shared(&self, of: &Whose, from: &EventQuery) -> Arc<OnceCell<Page>> {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = lock(&self.0);
         let is_it = |known: &&Shared| known.of == *of && known.from == *from;
         let known = all.iter().rev().find(is_it);
         if let Some(known) = known.filter(|known| known.is_worth_reading()) {

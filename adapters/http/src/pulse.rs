@@ -1,12 +1,12 @@
 //! Detects a node that no longer answers, so that a supervisor can restart the server.
 
 use crate::gateway::Gateway;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenure_core::ids::ZoneId;
 use tenure_core::node::input::Ask;
 use tenure_core::time::HostTime;
-use tenure_rt::{clock, spawn};
+use tenure_rt::{clock, lock, spawn};
 
 /// How long a node may take to answer before it counts as hanging. Even a slow disk stalls for a
 /// shorter time, and a restart would not make it faster.
@@ -30,22 +30,18 @@ impl Pulse {
     /// on in the background.
     pub(crate) fn is_lost(&self, gateway: &Arc<Gateway>) -> bool {
         let now = clock::now();
-        if let Some(asked) = *self.asked() {
+        if let Some(asked) = *lock(&self.asked) {
             return now.since(asked) >= self.patience;
         }
-        *self.asked() = Some(now);
+        *lock(&self.asked) = Some(now);
         let (pulse, gateway) = (self.clone(), Arc::clone(gateway));
         drop(spawn(async move {
             // This server alone answers that query, without a leader or a disk.
             let answer = gateway.insist(Ask::Servers, ZoneId::new(0)).await;
             if answer.is_ok() {
-                *pulse.asked() = None;
+                *lock(&pulse.asked) = None;
             }
         }));
         false
-    }
-
-    fn asked(&self) -> MutexGuard<'_, Option<HostTime>> {
-        self.asked.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

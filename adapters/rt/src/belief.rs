@@ -13,6 +13,7 @@
 //! Servers do not use this time. There the median outvotes a wrong clock.
 
 use crate::clock;
+use std::sync::Mutex;
 use std::time::Duration;
 use tenure_core::time::HostTime;
 
@@ -21,11 +22,9 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// How far the wall clock must advance beyond the boot-time clock to count as a step. Smaller
 /// differences are normal corrections.
-#[cfg(not(madsim))]
 const STEP: Duration = Duration::from_millis(500);
 
 /// The last readings of the clocks, and the suspended time that is not counted yet.
-#[cfg(not(madsim))]
 struct Longer {
     boot: HostTime,
     wall: Duration,
@@ -34,7 +33,6 @@ struct Longer {
     steps: u64,
 }
 
-#[cfg(not(madsim))]
 impl Longer {
     const fn begin(boot: HostTime, wall: Duration) -> Self {
         Self {
@@ -62,10 +60,12 @@ impl Longer {
 
 /// Reads the clocks. The whole process shares one time, so that a guard and the task that renews it
 /// agree.
-#[cfg(not(madsim))]
 fn read<T>(what: impl FnOnce(&Longer) -> T) -> T {
-    use std::sync::Mutex;
     static LONGER: Mutex<Option<Longer>> = Mutex::new(None);
+    if cfg!(madsim) {
+        // In the simulator both clocks are the same and make no steps, and its runs share no state.
+        return what(&Longer::begin(clock::now(), Duration::ZERO));
+    }
     let mut longer = crate::lock(&LONGER);
     let (boot, wall) = (clock::now(), clock::since_1970());
     let longer = longer.get_or_insert_with(|| Longer::begin(boot, wall));
@@ -75,41 +75,23 @@ fn read<T>(what: impl FnOnce(&Longer) -> T) -> T {
 
 /// The time by which a client relies on a lease. Only differences between two values have a
 /// meaning.
-#[cfg(not(madsim))]
 pub fn now() -> HostTime {
     read(|longer| longer.now)
 }
 
 /// How many steps forward the wall clock has made. After each step the client must ask the service
 /// which locks it holds.
-#[cfg(not(madsim))]
 pub fn steps() -> u64 {
     read(|longer| longer.steps)
 }
 
 /// How long a task may sleep until the clocks must be read again, if `left` remains.
-#[cfg(not(madsim))]
 fn nap(left: Duration) -> Duration {
     match read(|longer| longer.owed < STEP) {
         true => left.min(LOOK_EVERY),
         false => left.min(LOOK_EVERY) / 2,
     }
 }
-
-/// The simulated wall clock makes no steps.
-#[cfg(madsim)]
-pub const fn steps() -> u64 {
-    0
-}
-
-#[cfg(madsim)]
-fn nap(left: Duration) -> Duration {
-    left.min(LOOK_EVERY)
-}
-
-/// In the simulator both clocks are the same.
-#[cfg(madsim)]
-pub use crate::clock::now;
 
 /// Waits until [`now`] is at least `when`. After a suspend this takes at most a second longer.
 pub async fn sleep_until(when: HostTime) {

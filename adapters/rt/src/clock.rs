@@ -52,6 +52,11 @@ pub fn since_1970() -> Duration {
         .unwrap_or(Duration::ZERO)
 }
 
+/// A duration in whole milliseconds, at most `u64::MAX`.
+pub fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
 /// How long before the end of a wait the remaining time is measured again.
 const SHORT: Duration = Duration::from_millis(20);
 

@@ -63,9 +63,8 @@ impl Incoming {
         let Some(tls) = self.tls else {
             return Ok(Stream::plain(self.inner));
         };
-        Ok(Stream::tls(
-            Box::pin(Session::accept(self.inner, &tls)).await?,
-        ))
+        let handshake = Box::pin(Session::accept(self.inner, &tls));
+        handshake.await.map(Stream::tls)
     }
 }
 
@@ -148,16 +147,10 @@ pub async fn resolve_all(name: &str) -> io::Result<Vec<SocketAddr>> {
         .collect())
 }
 
-/// Whether only this machine can reach `address`.
-#[cfg(not(madsim))]
+/// Whether only this machine can reach `address`. In the simulator that is every address: its
+/// network has no other hosts, and its machines have no common loopback.
 pub const fn is_local(address: SocketAddr) -> bool {
-    address.ip().is_loopback()
-}
-
-/// The simulated network has no other hosts, and its machines have no common loopback.
-#[cfg(madsim)]
-pub const fn is_local(_address: SocketAddr) -> bool {
-    true
+    cfg!(madsim) || address.ip().is_loopback()
 }
 
 /// The result of [`Stream::exchange`].

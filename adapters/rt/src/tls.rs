@@ -30,7 +30,7 @@ use rustls::{ClientConfig, ConfigBuilder, ServerConfig, SignatureScheme, version
 use std::fmt::{self, Debug, Formatter};
 use std::io;
 use std::sync::{Arc, LazyLock};
-use trust::{Believed, Callers, Clients, Role, Servers};
+use trust::{Believed, Clients, Role, Servers};
 
 /// The cryptographic algorithms.
 fn provider() -> &'static Arc<CryptoProvider> {
@@ -131,12 +131,10 @@ impl Acceptor {
     /// besides the server's own.
     pub fn new(server: &Identity, given: &Given, port: Port) -> Self {
         let authorities = server.0.authorities.clone();
-        let callers = match port {
-            Port::Peers => Callers::Servers,
-            Port::Clients | Port::Http => Callers::All,
+        let clients = Clients {
+            believed: Believed::Own(authorities.clone()),
+            only_servers: port == Port::Peers,
         };
-        let believed = Believed::Own(authorities.clone());
-        let clients = Clients { believed, callers };
         let config = ServerConfig::builder_with_provider(Arc::clone(provider()))
             .with_protocol_versions(&[&version::TLS13])
             .expect("the algorithms are those of TLS 1.3")

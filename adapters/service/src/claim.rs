@@ -5,6 +5,7 @@ use std::time::Duration;
 use tenure_core::limits::TTL_MS_DEFAULT;
 use tenure_core::machine::command::{Life, Mode};
 use tenure_core::machine::key::Key;
+use tenure_rt::clock::millis;
 
 /// A request for a lock. By default it is exclusive, leased for 30 s, and does not wait.
 #[must_use = "the request is sent only by `acquire`"]
@@ -87,8 +88,4 @@ impl Claim {
         self.holder = holder.into();
         self
     }
-}
-
-pub(crate) fn millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }

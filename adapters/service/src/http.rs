@@ -1,6 +1,6 @@
 //! A cluster, over HTTP.
 
-use crate::claim::{Claim, millis};
+use crate::claim::Claim;
 use crate::error::Error;
 use crate::service::LockService;
 use crate::views::{Held, Lock, Verdict};
@@ -17,6 +17,7 @@ use tenure_core::token::{Act, PrivateKey, TokenText};
 use tenure_core::wire::codes;
 use tenure_core::wire::codes::Outcome;
 use tenure_http::ask::{Ask, ask_at, escaped};
+use tenure_rt::clock::millis;
 use tenure_rt::net::Dialer;
 use tenure_rt::{clock, select};
 

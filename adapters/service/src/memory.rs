@@ -1,13 +1,13 @@
 //! The lock machine in this process, for tests of programs that take locks.
 
-use crate::claim::{Claim, millis};
+use crate::claim::Claim;
 use crate::error::Error;
 use crate::service::LockService;
 use crate::views::{Held, Holder, Lock, Verdict};
 use bytes::Bytes;
 use state::{Ended, State, release};
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tenure_core::ids::{TicketId, ZoneId};
 use tenure_core::machine::answer::{Answer, Grant, Refusal};
@@ -19,6 +19,7 @@ use tenure_core::query;
 use tenure_core::token::{Act, PrivateKey, TokenText};
 use tenure_core::wire::codes;
 use tenure_core::wire::codes::Outcome;
+use tenure_rt::clock::millis;
 use tenure_rt::sync::oneshot::error::TryRecvError;
 use tenure_rt::sync::{oneshot, watch};
 
@@ -81,8 +82,7 @@ impl Memory {
     fn state(&self) -> MutexGuard<'_, State> {
         // The state is consistent after every step, so a panic of one caller does not harm the
         // others.
-        let state = self.shared.state.lock();
-        state.unwrap_or_else(PoisonError::into_inner)
+        tenure_rt::lock(&self.shared.state)
     }
 
     /// Wakes the tasks that watch a lock.

@@ -5,7 +5,7 @@ use bytes::BytesMut;
 use std::convert::Infallible;
 use std::io;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenure_core::config::Principal;
 use tenure_core::machine::command::Client;
@@ -118,12 +118,8 @@ struct Shared {
 }
 
 impl Shared {
-    fn edge(&self) -> MutexGuard<'_, ServerConnection> {
-        lock(&self.edge)
-    }
-
     fn reply(&self, request: u64, reply: &Reply) {
-        let mut edge = self.edge();
+        let mut edge = lock(&self.edge);
         let answer = |out: &mut BytesMut| {
             edge.reply(&self.config.now(), request, reply, out);
         };
@@ -193,7 +189,7 @@ async fn read(
     loop {
         let user = caller.user();
         let is_anonymous = {
-            let mut edge = shared.edge();
+            let mut edge = lock(&shared.edge);
             edge.prove(user.principal());
             edge.is_anonymous()
         };
@@ -203,13 +199,13 @@ async fn read(
         }
         let count = select! { biased;
             () = clock::sleep_until(deadline.unwrap_or(HostTime::MAX)), if is_anonymous => {
-                if shared.edge().is_anonymous() {
+                if lock(&shared.edge).is_anonymous() {
                     return Err(Ended::Unproved);
                 }
                 continue; // the node has accepted its API key meanwhile
             }
             () = caller.changes_from(&user) => {
-                let mut edge = shared.edge();
+                let mut edge = lock(&shared.edge);
                 edge.prove(caller.user().principal());
                 // Otherwise its waiting requests could still get locks.
                 if edge.is_anonymous() {
@@ -224,7 +220,7 @@ async fn read(
         }
         let mut read = Ok(());
         let take = |out: &mut BytesMut| {
-            let mut edge = shared.edge();
+            let mut edge = lock(&shared.edge);
             edge.prove(caller.user().principal());
             read = edge.read(&shared.config.now(), &mut input, &mut asked, out);
         };

@@ -2,7 +2,7 @@
 
 use crate::configure::{hash, is_alone, marked};
 use crate::context::{Context, unexpected};
-use crate::document::{documents, labelled, millis};
+use crate::document::{documents, labelled};
 use crate::handlers::users::{RightBody, RuleBody};
 use crate::keys::to_hex;
 use crate::params::{Inspect, requests};
@@ -21,6 +21,7 @@ use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
 use tenure_core::time::ClusterTime;
 use tenure_core::values::Address;
+use tenure_rt::clock::millis;
 
 requests! {
     Policy { members_min, leader_location, rights, by }

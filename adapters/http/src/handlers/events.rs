@@ -1,7 +1,7 @@
 //! Past and future events of locks.
 
 use crate::context::{Context, PAGE_DEFAULT, unexpected};
-use crate::document::{ModeBody, documents, fence_of, labelled, lossy, millis, ok, ticket_of};
+use crate::document::{ModeBody, documents, fence_of, labelled, lossy, ok, ticket_of};
 use crate::params::Events;
 use crate::problem::{Answered, Problem};
 use bytes::Bytes;
@@ -12,6 +12,7 @@ use tenure_core::node::output::Reply;
 use tenure_core::query::{EventPage, EventQuery, Scope, Selector, Transition};
 use tenure_core::time::ClusterTime;
 use tenure_core::values::Span;
+use tenure_rt::clock::millis;
 
 documents! {
     /// Events of locks, the oldest first.

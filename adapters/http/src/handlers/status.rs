@@ -4,7 +4,7 @@
 use crate::ask::{Ask as Asked, ask_at};
 use crate::configure::hash;
 use crate::context::{AppState, Context};
-use crate::document::{documents, millis, plain};
+use crate::document::{documents, plain};
 use crate::handlers::config::role;
 use crate::keyring::Keyring;
 use crate::problem::{Answered, Problem};
@@ -16,6 +16,7 @@ use tenure_core::config::{Config, Member};
 use tenure_core::ids::{NodeId, TraceId};
 use tenure_core::node::input::Ask;
 use tenure_core::node::output::{Failure, Reply};
+use tenure_rt::clock::millis;
 use tenure_rt::net::Dialer;
 use tenure_rt::{clock, spawn};
 

@@ -7,7 +7,7 @@
 
 use super::events::{EventBody, page, scope};
 use crate::context::{Context, PAGE_DEFAULT, unexpected};
-use crate::document::{NO_STORE, labelled, millis};
+use crate::document::{NO_STORE, labelled};
 use crate::lasting::lasting;
 use crate::pages::Page;
 use crate::params::{EventParams, EventStream, read_since};
@@ -24,6 +24,7 @@ use tenure_core::node::input::{Ask, Watch, Watched};
 use tenure_core::node::output::Reply;
 use tenure_core::query::{EventId, EventPage, EventQuery};
 use tenure_core::time::ClusterTime;
+use tenure_rt::clock::millis;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{clock, select, spawn};
 

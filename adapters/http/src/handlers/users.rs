@@ -3,7 +3,7 @@
 use crate::configure::{hash, marked};
 use crate::context::{Context, unexpected};
 use crate::credentials::KEY_PREFIX;
-use crate::document::{documents, labelled, millis, ok};
+use crate::document::{documents, labelled, ok};
 use crate::keyring::Keyring;
 use crate::keys::to_hex;
 use crate::params::{Change, Inspect, requests};
@@ -21,6 +21,7 @@ use tenure_core::node::input::Ask;
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::time::ClusterTime;
 use tenure_core::values::Span;
+use tenure_rt::clock::millis;
 use tenure_rt::tls::Enrolled;
 
 requests! {

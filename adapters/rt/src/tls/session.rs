@@ -197,15 +197,9 @@ async fn aside<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
     use super::turns::Turns;
-    static CLIENTS: Turns = Turns::new(COMPUTED_AT_ONCE);
-    static BEGUN: Turns = Turns::new(COMPUTED_AT_ONCE);
-    static OTHERS: Turns = Turns::new(COMPUTED_AT_ONCE);
-    let places = match queue {
-        Queue::Clients => &CLIENTS,
-        Queue::Begun => &BEGUN,
-        Queue::Others => &OTHERS,
-    };
-    let _place = places.take().await;
+    /// One for each kind of handshake.
+    static TURNS: [Turns; 3] = [const { Turns::new(COMPUTED_AT_ONCE) }; 3];
+    let _place = TURNS[queue as usize].take().await;
     tokio::task::spawn_blocking(work)
         .await
         .map_err(io::Error::other)

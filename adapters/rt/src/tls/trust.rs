@@ -146,26 +146,19 @@ fn check_server(
     })
 }
 
-/// The clients that a port accepts.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Callers {
-    /// Only servers of the cluster.
-    Servers,
-    /// All clients. A certificate proves only that the client has its key. Whether it is valid is
-    /// checked later, so that the error can say why not.
-    All,
-}
-
 /// Asks clients for a certificate.
 #[derive(Debug)]
 pub(super) struct Clients {
     pub(super) believed: Believed,
-    pub(super) callers: Callers,
+    /// Whether the port accepts only servers of the cluster. At other ports a certificate proves only
+    /// that the client has its key. Whether it is valid is checked later, so that the error can say
+    /// why not.
+    pub(super) only_servers: bool,
 }
 
 impl ClientCertVerifier for Clients {
     fn client_auth_mandatory(&self) -> bool {
-        self.callers == Callers::Servers
+        self.only_servers
     }
 
     /// Names no issuer, so a client sends whichever certificate it has (RFC 8446, 4.2.4). With a
@@ -181,7 +174,7 @@ impl ClientCertVerifier for Clients {
         others: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        if self.callers == Callers::Servers {
+        if self.only_servers {
             check_server(&self.believed, (leaf, others), KeyUsage::client_auth(), now)?;
         }
         Ok(ClientCertVerified::assertion())
