@@ -2,7 +2,6 @@
 //! and the token of a grant.
 
 use crate::context::{Context, unexpected};
-use crate::credentials::ClientAddress;
 use crate::problem::{Problem, refuse_if};
 use crate::request::{only, single};
 use axum::http::HeaderMap;
@@ -121,7 +120,7 @@ impl Context {
     /// and must be the same request.
     pub(crate) fn holder(&self) -> String {
         let from = self.from().filter(|_| self.principal() == Principal::Local);
-        from.map_or_else(String::new, |ClientAddress(address)| address.to_string())
+        from.map_or_else(String::new, |address| address.to_string())
     }
 }
 
@@ -174,7 +173,5 @@ fn request_id(key: &[u8]) -> RequestId {
         .chain_update(b"tenure idempotency key 1\0")
         .chain_update(key)
         .finalize();
-    let mut id = [0; 16];
-    id.copy_from_slice(&hash[..16]);
-    RequestId::new(u128::from_be_bytes(id))
+    RequestId::new(u128::from_be_bytes(std::array::from_fn(|at| hash[at])))
 }

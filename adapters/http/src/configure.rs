@@ -38,12 +38,8 @@ pub(crate) fn is_alone(field: &'static str, others: &[bool]) -> Result<(), Probl
 
 impl Context {
     /// The configuration, with its slot in the log and the agreed time there.
-    pub(crate) async fn read_config(&self) -> Result<(Shared, Slot, ClusterTime), Problem> {
-        self.look_at_config(false).await
-    }
-
-    /// Like [`Self::read_config`]. If `is_stale`, this server answers alone, also without a majority.
-    pub(crate) async fn look_at_config(
+    /// If `is_stale`, this server answers alone, also without a majority.
+    pub(crate) async fn read_config(
         &self,
         is_stale: bool,
     ) -> Result<(Shared, Slot, ClusterTime), Problem> {
@@ -78,7 +74,7 @@ impl Context {
     ) -> Result<(ConfigVersion, Slot), Problem> {
         let client = self.keyed()?;
         let expected = self.expected_change()?;
-        let (shared, ..) = self.read_config().await?;
+        let (shared, ..) = self.read_config(false).await?;
         let change = change(&shared)?;
         let configure = Configure {
             expect: expected.unwrap_or(shared.mark().change),

@@ -3,7 +3,6 @@
 //! A client selects HTTP/2 by its first bytes, also with TLS. There is no `Upgrade: h2c`, since RFC
 //! 9113 has removed it.
 
-use crate::credentials::{By, ClientAddress};
 use crate::hang_up::{Count, Socket};
 use axum::Router;
 use http_body_util::BodyExt;
@@ -72,8 +71,8 @@ pub(crate) async fn connection(
         tracing::info!(target: "audit", user = "root", %from, "an operator with the token key connected");
     }
     let service = service_fn(move |mut request: Request<Incoming>| {
-        request.extensions_mut().insert(ClientAddress(from.ip()));
-        request.extensions_mut().insert(By(caller.clone()));
+        request.extensions_mut().insert(from.ip());
+        request.extensions_mut().insert(caller.clone());
         // With HTTP/2 hyper always continues to read.
         if request.version() < Version::HTTP_2 {
             request.extensions_mut().insert(waits.clone());

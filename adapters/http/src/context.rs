@@ -1,7 +1,7 @@
 //! What the handlers share: the state of this server, and the context of each request.
 
 use crate::address::{InZone, decoded};
-use crate::credentials::{By, ClientAddress, on_behalf_of, principal};
+use crate::credentials::{on_behalf_of, principal, proved_user};
 use crate::cursor::Cursors;
 use crate::explain;
 use crate::gateway::{Call, Gateway, NoAnswer};
@@ -15,10 +15,10 @@ use crate::problem::Problem;
 use crate::pulse::Pulse;
 use crate::secure::Certificate;
 use crate::survey::Survey;
-use crate::trace::Traced;
 use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use bytes::Bytes;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tenure_core::config::{Config, Identity, Principal};
@@ -189,18 +189,17 @@ impl Context {
 
     /// The identity that the connection proved.
     pub(crate) fn user(&self) -> User {
-        By::of(&self.head.extensions)
+        proved_user(&self.head.extensions)
     }
 
     /// The address of the client.
-    pub(crate) fn from(&self) -> Option<ClientAddress> {
+    pub(crate) fn from(&self) -> Option<IpAddr> {
         self.head.extensions.get().copied()
     }
 
     /// The ID of the request in the logs.
     pub(crate) fn trace(&self) -> TraceId {
-        let trace = self.head.extensions.get::<Traced>();
-        trace.map_or_else(TraceId::default, |Traced(trace)| *trace)
+        self.head.extensions.get().copied().unwrap_or_default()
     }
 
     /// The client's certificate. Answers that continue end when it is no longer valid.
@@ -263,7 +262,7 @@ impl Context {
             on_behalf_of: identity.on_behalf_of,
             client,
             trace: self.trace(),
-            from: self.from().map(|ClientAddress(address)| address),
+            from: self.from(),
             ask: match &self.elsewhere {
                 Some(zone) => Ask::Elsewhere {
                     zone: zone.as_ref().into(),
@@ -282,8 +281,12 @@ pub(crate) type Decided = (Answer, Option<TokenText>, Slot);
 /// The next answer of the log, with the token if it is a grant.
 pub(crate) async fn decided(call: &mut Call<'_>) -> Result<Decided, Problem> {
     let (answer, token, slot) = heard(call).await?;
-    let text = match &answer {
-        Answer::Granted(grant) => token.map(|token| call.proves(grant, token)),
+    let text = match (&answer, token) {
+        (Answer::Granted(grant), Some(token)) => Some(TokenText {
+            fence: grant.fence,
+            token: call.key.map_or(token, |key| token.bound_to(&key)),
+            key: call.key,
+        }),
         _ => None,
     };
     Ok((answer, text, slot))
@@ -303,6 +306,18 @@ pub(crate) async fn heard(call: &mut Call<'_>) -> Result<(Answer, Option<Token>,
         Err(NoAnswer) => Err(Problem::failed(&Failure::Unknown)),
     }
 }
+
+/// Turns the result of [`Context::decide`] into the response: the document `$body` if the answer is
+/// the expected one, and otherwise the error.
+macro_rules! respond {
+    ($decided:expr, $expected:pat => $body:expr) => {
+        match $decided {
+            ($expected, slot) => Ok($crate::document::ok(slot, &$body)),
+            (answer, slot) => Err($crate::context::refused(answer, slot)),
+        }
+    };
+}
+pub(crate) use respond;
 
 /// The error for an answer that is not the expected success.
 pub(crate) fn refused(answer: Answer, slot: Slot) -> Problem {

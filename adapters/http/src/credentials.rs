@@ -4,7 +4,6 @@ use axum::http::header::AUTHORIZATION;
 use axum::http::{Extensions, HeaderMap, HeaderValue};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use std::net::IpAddr;
 use tenure_core::config::{KeyHash, Principal};
 use tenure_rt::tls::{PeerIdentity, User};
 
@@ -12,23 +11,11 @@ use tenure_rt::tls::{PeerIdentity, User};
 /// ignored.
 pub(crate) const KEY_PREFIX: &str = "tnr_";
 
-/// The other end of the connection on which a request came.
-#[derive(Clone)]
-pub(crate) struct By(pub(crate) PeerIdentity);
-
-impl By {
-    /// The identity that the connection of a request proved. A request without a connection comes
-    /// from this process.
-    pub(crate) fn of(extensions: &Extensions) -> User {
-        extensions
-            .get()
-            .map_or(User::Local, |By(caller)| caller.user())
-    }
+/// The identity that the connection of a request proved. A request without a connection comes from
+/// this process.
+pub(crate) fn proved_user(extensions: &Extensions) -> User {
+    extensions.get().map_or(User::Local, PeerIdentity::user)
 }
-
-/// The address from which a request comes.
-#[derive(Clone, Copy)]
-pub(crate) struct ClientAddress(pub(crate) IpAddr);
 
 /// The name of the service's own user, from the header `On-Behalf-Of`.
 pub(crate) fn on_behalf_of(headers: &HeaderMap) -> Option<Box<str>> {
@@ -38,12 +25,9 @@ pub(crate) fn on_behalf_of(headers: &HeaderMap) -> Option<Box<str>> {
 
 /// What the client of a request proved about its identity.
 pub(crate) fn principal(headers: &HeaderMap, extensions: &Extensions) -> Principal {
-    let proved = || By::of(extensions).principal();
-    api_key(headers).map_or_else(proved, Principal::Key)
-}
-
-fn api_key(headers: &HeaderMap) -> Option<KeyHash> {
-    headers.get_all(AUTHORIZATION).iter().find_map(key_in)
+    let proved = || proved_user(extensions).principal();
+    let api_key = headers.get_all(AUTHORIZATION).iter().find_map(key_in);
+    api_key.map_or_else(proved, Principal::Key)
 }
 
 /// The API key in `Bearer KEY`, or in `Basic` as the password with any user name.

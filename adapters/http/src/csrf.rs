@@ -5,7 +5,7 @@
 //! rebinding), so the name must be one of this server.
 
 use crate::context::AppState;
-use crate::credentials::By;
+use crate::credentials::proved_user;
 use crate::problem::{Answered, Problem, refuse_if};
 use axum::extract::{Request, State};
 use axum::http::header::{ACCEPT_LANGUAGE, HOST, ORIGIN};
@@ -39,7 +39,7 @@ pub(crate) async fn if_it_is_wanted(
             return Err(Problem::bad_value("Sec-Fetch-Site", detail));
         }
         // With TLS the certificate proves that the host name belongs to this server.
-        None if By::of(request.extensions()) != User::Local => {}
+        None if proved_user(request.extensions()) != User::Local => {}
         None => check_names(&state, &request)?,
     }
     Ok(next.run(request).await)

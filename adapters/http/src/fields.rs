@@ -124,6 +124,9 @@ fn is_over_limit(error: &axum::Error) -> bool {
     source.is_some_and(|source| source.is::<LengthLimitError>())
 }
 
+/// Takes the name and the value of a field.
+type Setter<'s> = &'s mut dyn FnMut(&str, Given<'_>) -> Result<(), Problem>;
+
 /// Calls `set` with each field of the query and of the body.
 pub(crate) fn each(
     head: &Parts,
@@ -163,10 +166,7 @@ fn media_type(head: &Parts) -> &str {
     kind.split(';').next().unwrap_or_default().trim()
 }
 
-fn each_member(
-    body: &[u8],
-    set: &mut impl FnMut(&str, Given<'_>) -> Result<(), Problem>,
-) -> Result<(), Problem> {
+fn each_member(body: &[u8], set: Setter<'_>) -> Result<(), Problem> {
     let Members(members) = serde_json::from_slice(body)
         .map_err(|error| Problem::bad_value("body", format!("not a JSON object: {error}")))?;
     for (name, value) in members {
@@ -175,11 +175,7 @@ fn each_member(
     Ok(())
 }
 
-fn each_pair(
-    text: &[u8],
-    place: &'static str,
-    set: &mut impl FnMut(&str, Given<'_>) -> Result<(), Problem>,
-) -> Result<(), Problem> {
+fn each_pair(text: &[u8], place: &'static str, set: Setter<'_>) -> Result<(), Problem> {
     for pair in text.trim_ascii_end().split(|byte| *byte == b'&') {
         if pair.is_empty() {
             continue;
@@ -188,6 +184,8 @@ fn each_pair(
         let (name, value) = pair.split_at(equals.unwrap_or(pair.len()));
         let value = value.strip_prefix(b"=").unwrap_or_default();
         let plain = |part: &[u8]| {
+            // A form encodes a space as `+`.
+            let spaced = |byte: &u8| if *byte == b'+' { b' ' } else { *byte };
             let spaced: Vec<u8> = part.iter().map(spaced).collect();
             let plain = unescape(&spaced).map(Cow::into_owned);
             plain.map_err(|detail| Problem::bad_value(place, detail))
@@ -196,11 +194,6 @@ fn each_pair(
         set(&name, Given::Text(value.into()))?;
     }
     Ok(())
-}
-
-/// A form encodes a space as `+`.
-const fn spaced(byte: &u8) -> u8 {
-    if *byte == b'+' { b' ' } else { *byte }
 }
 
 /// Decodes the escapes of an address, or returns what is wrong with them.

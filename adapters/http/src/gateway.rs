@@ -12,11 +12,11 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tenure_core::config::Principal;
 use tenure_core::ids::{TraceId, ZoneId};
-use tenure_core::machine::answer::{Answer, Grant};
+use tenure_core::machine::answer::Answer;
 use tenure_core::machine::command::Client;
 use tenure_core::node::input::{Admin, Ask, Proof, Request};
 use tenure_core::node::output::{Failure, Reply};
-use tenure_core::token::{PublicKey, Token, TokenText};
+use tenure_core::token::PublicKey;
 use tenure_host::{Conn, Full, NodeSender, Replies, Stopped};
 use tenure_rt::sync::Notify;
 use tenure_rt::{JoinHandle, clock, lock, spawn};
@@ -198,26 +198,11 @@ pub(crate) struct Call<'a> {
     number: u64,
     is_over: bool,
     returns: bool,
-    /// The key to which the token of the grant is bound, if any.
-    key: Option<PublicKey>,
+    /// The caller's public key, to which the token of the grant is bound, if any.
+    pub(crate) key: Option<PublicKey>,
 }
 
 impl Call<'_> {
-    /// Binds the token of the grant to the caller's public key.
-    pub(crate) const fn bound_to(mut self, key: Option<PublicKey>) -> Self {
-        self.key = key;
-        self
-    }
-
-    /// The token of a grant, as the caller gets it.
-    pub(crate) fn proves(&self, grant: &Grant, token: Token) -> TokenText {
-        TokenText {
-            fence: grant.fence,
-            token: self.key.map_or(token, |key| token.bound_to(&key)),
-            key: self.key,
-        }
-    }
-
     /// The next reply. After "queued" there is another one.
     pub(crate) async fn reply(&mut self) -> Result<Reply, NoAnswer> {
         poll_fn(|context| self.poll_reply(context)).await

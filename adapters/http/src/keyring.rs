@@ -2,7 +2,6 @@
 
 use crate::receipt::ReceiptSigner;
 use crate::secure::Secure;
-use std::fmt::{self, Debug, Formatter};
 use std::sync::Arc;
 use tenure_core::node::{Second, Secrets};
 use tenure_rt::sync::watch;
@@ -23,16 +22,7 @@ pub struct Keyring {
     /// The role of the second token key, if there is one.
     second: Option<Second>,
     /// The keys of receipts, one for each token key. The first one signs.
-    notaries: Arc<[ReceiptSigner]>,
-}
-
-impl Debug for Keyring {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let mut shown = f.debug_struct("Keyring");
-        shown
-            .field("authority", &self.authority)
-            .finish_non_exhaustive()
-    }
+    pub(crate) notaries: Arc<[ReceiptSigner]>,
 }
 
 impl Keyring {
@@ -66,10 +56,6 @@ impl Keyring {
     pub(crate) fn signer(&self) -> Option<&ReceiptSigner> {
         self.notaries.first()
     }
-
-    pub(crate) fn notaries(&self) -> &[ReceiptSigner] {
-        &self.notaries
-    }
 }
 
 fn notaries(secrets: &Secrets) -> Arc<[ReceiptSigner]> {
@@ -89,7 +75,7 @@ pub fn name_of(secrets: &Secrets) -> String {
 }
 
 /// The current [`Keyring`], which each request reads anew.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Keyrings(pub watch::Receiver<Keyring>);
 
 impl Keyrings {
@@ -120,7 +106,7 @@ mod tests {
         let [old, new] = [old, new].map(|key| name_of(&Secrets::new(key)));
         assert_eq!(keyring.name(), format!("{new}+{old}"));
         assert_eq!(keyring.signer().map(|signer| signer.key_id()), Some(&*new));
-        assert_eq!(keyring.notaries().len(), 2);
+        assert_eq!(keyring.notaries.len(), 2);
     }
 
     #[test]

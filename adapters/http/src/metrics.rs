@@ -2,7 +2,6 @@
 //! server in trouble is the one to look at.
 
 use axum::http::StatusCode;
-use prometheus::proto::MetricFamily;
 use prometheus::{IntCounterVec, Opts, Registry};
 use std::time::Duration;
 use tenure_core::time::HostTime;
@@ -12,7 +11,7 @@ use tenure_rt::clock;
 
 /// The metrics of this server, including those of HTTP.
 pub(crate) struct Metrics {
-    registry: Registry,
+    pub(crate) registry: Registry,
     began: HostTime,
     responses: IntCounterVec,
     /// Limits how often failures are logged.
@@ -33,11 +32,6 @@ impl Metrics {
     /// Counts a response.
     pub(crate) fn count(&self, status: StatusCode) {
         self.responses.with_label_values(&[status.as_str()]).inc();
-    }
-
-    /// The current values of all metrics.
-    pub(crate) fn gather(&self) -> Vec<MetricFamily> {
-        self.registry.gather()
     }
 
     /// How long this server has been running.

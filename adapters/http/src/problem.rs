@@ -153,11 +153,8 @@ impl Document {
     }
 
     fn is_worth_a_wait(&self) -> bool {
-        [
-            StatusCode::TOO_MANY_REQUESTS,
-            StatusCode::SERVICE_UNAVAILABLE,
-        ]
-        .contains(&self.status)
+        self.status == StatusCode::TOO_MANY_REQUESTS
+            || self.status == StatusCode::SERVICE_UNAVAILABLE
     }
 
     /// Whether the cause is the server, and not the request or the lock.

@@ -1,11 +1,10 @@
 //! TLS for the HTTP API: which clients are authenticated, and the public data about certificates.
 
-use crate::credentials::{By, principal};
+use crate::credentials::{principal, proved_user};
 use crate::problem::{Answered, Problem};
 use axum::extract::Request;
 use axum::http::Extensions;
 use axum::middleware::Next;
-use std::fmt::{self, Debug, Formatter};
 use std::sync::Arc;
 use tenure_core::config::Principal;
 use tenure_core::wire::codes;
@@ -27,15 +26,6 @@ pub struct Secure {
     pub token_key: Option<Arc<str>>,
 }
 
-impl Debug for Secure {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let mut shown = f.debug_struct("Secure");
-        shown
-            .field("authority", &self.authority)
-            .finish_non_exhaustive()
-    }
-}
-
 /// The certificate with which a client authenticates, if it does.
 #[derive(Clone, Default)]
 pub(crate) struct Certificate(Option<(PeerIdentity, User)>);
@@ -43,14 +33,14 @@ pub(crate) struct Certificate(Option<(PeerIdentity, User)>);
 impl Certificate {
     /// The certificate of a request whose client proved to be `principal`.
     pub(crate) fn of(principal: Principal, extensions: &Extensions) -> Self {
-        let by = extensions.get::<By>();
+        let by = extensions.get::<PeerIdentity>();
         let by = by.filter(|_| match principal {
             Principal::Certificate(_) | Principal::Root | Principal::Server => true,
             Principal::Key(_) | Principal::Local | Principal::Anonymous | Principal::Itself => {
                 false
             }
         });
-        Self(by.map(|By(caller)| (caller.clone(), caller.user())))
+        Self(by.map(|caller| (caller.clone(), caller.user())))
     }
 
     /// Waits until the certificate is no longer valid, and returns the reason.
@@ -95,7 +85,7 @@ fn is_open(path: &str) -> bool {
 pub(crate) async fn if_its_caller_is_known(request: Request, next: Next) -> Answered {
     let principal = principal(request.headers(), request.extensions());
     if principal == Principal::Anonymous && !is_open(request.uri().path()) {
-        return Err(refused(By::of(request.extensions())));
+        return Err(refused(proved_user(request.extensions())));
     }
     let certificate = Certificate::of(principal, request.extensions());
     select! { biased;

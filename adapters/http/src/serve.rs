@@ -2,7 +2,6 @@
 
 use crate::connection::{HEAD_PATIENCE, connection, protocols};
 use crate::context::{AppState, WAIT_MARGIN};
-use crate::credentials::By;
 use crate::gateway::Gateway;
 use crate::keyring::Keyrings;
 use crate::metrics::Metrics;
@@ -120,7 +119,10 @@ pub async fn serve(listener: Listener, served: Served) -> Result<(), ServeError>
         pulse: Pulse::new(HANGS_AFTER),
         places_max: max,
     });
-    let (full, for_the_rest) = (full(Arc::clone(&state)), brief_places());
+    let (full, for_the_rest) = (
+        full(Arc::clone(&state)),
+        ConnectionLimit::of_one(BRIEF_CONNECTIONS_MAX),
+    );
     let routes = router(state);
     loop {
         let (incoming, from) = select! { biased;
@@ -165,15 +167,11 @@ pub async fn wait(listener: &Listener, mut waits: watch::Receiver<String>) -> In
         std::future::pending::<()>().await;
     }
     let routes = waiting(waits);
-    let places = brief_places();
+    let places = ConnectionLimit::of_one(BRIEF_CONNECTIONS_MAX);
     loop {
         let connected = listener.accept().await;
         answer_once(connected, &routes, places.take());
     }
-}
-
-fn brief_places() -> ConnectionLimit {
-    ConnectionLimit::of_one(BRIEF_CONNECTIONS_MAX)
 }
 
 /// Answers one request and closes the connection. Without a free place it closes the connection at
@@ -190,7 +188,7 @@ fn answer_once(
     drop(spawn(async move {
         let served = async {
             let stream = incoming.for_one_answer().greet().await?;
-            let routes = routes.layer(Extension(By(stream.caller().clone())));
+            let routes = routes.layer(Extension(stream.caller().clone()));
             let routes = TowerToHyperService::new(routes);
             let mut bound = protocols().http1_only();
             bound.http1().keep_alive(false);

@@ -18,10 +18,6 @@ use tenure_rt::clock;
 const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 const REQUEST_ID: HeaderName = HeaderName::from_static("request-id");
 
-/// The ID of a request, for its handler.
-#[derive(Clone, Copy)]
-pub(crate) struct Traced(pub(crate) TraceId);
-
 /// Gives a request its ID, and counts and logs its result.
 pub(crate) async fn follow(
     State(metrics): State<Arc<Metrics>>,
@@ -29,7 +25,7 @@ pub(crate) async fn follow(
     next: Next,
 ) -> Response {
     let trace = given(request.headers()).unwrap_or_else(drawn);
-    request.extensions_mut().insert(Traced(trace));
+    request.extensions_mut().insert(trace);
     let mut asked = Asked {
         trace,
         method: request.method().clone(),

@@ -308,14 +308,14 @@ pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> Answered {
 
 pub(crate) async fn show_members(context: Context, fields: Box<Inspect>) -> Answered {
     let is_stale = fields.stale.unwrap_or_default();
-    let (shared, slot, now) = context.look_at_config(is_stale).await?;
+    let (shared, slot, now) = context.read_config(is_stale).await?;
     let body = MembersBody::of(&shared, now);
     Ok(labelled(marked(shared.mark(), slot, &body), is_stale))
 }
 
 pub(crate) async fn show_history(context: Context, fields: Box<Inspect>) -> Answered {
     let is_stale = fields.stale.unwrap_or_default();
-    let (shared, slot, now) = context.look_at_config(is_stale).await?;
+    let (shared, slot, now) = context.read_config(is_stale).await?;
     let body = HistoryBody::of(&shared, now);
     Ok(labelled(marked(shared.mark(), slot, &body), is_stale))
 }

@@ -1,7 +1,7 @@
 //! Requests with which operators take a lock from its holder, or end another client's session.
 
-use crate::context::{Context, refused, unexpected};
-use crate::document::{documents, lossy, ok, texts};
+use crate::context::{Context, respond, unexpected};
+use crate::document::{documents, lossy, texts};
 use crate::params::requests;
 use crate::problem::{Answered, Problem, refuse_if};
 use std::borrow::Cow;
@@ -84,18 +84,9 @@ async fn take(
         after_ms,
         cause: cause_of(&context, cause)?,
     });
-    let (answer, slot) = context.decide(context.keyed()?, ask).await?;
-    let Answer::Forced {
-        fence,
-        holder,
-        remaining_ms,
-        hard,
-    } = answer
-    else {
-        return Err(refused(answer, slot));
-    };
-    let body = ForcedBody::of(&key, fence, hard, &holder, remaining_ms, &others);
-    Ok(ok(slot, &body))
+    let decided = context.decide(context.keyed()?, ask).await?;
+    respond!(decided, Answer::Forced { fence, holder, remaining_ms, hard } =>
+        ForcedBody::of(&key, fence, hard, &holder, remaining_ms, &others))
 }
 
 /// The other locks of the same claim, which end with this one.
@@ -117,17 +108,9 @@ pub(crate) async fn kill(context: Context, fields: Box<Kill>) -> Answered {
         session: context.session()?,
         cause: cause_of(&context, (fields.by, fields.reason))?,
     });
-    let (answer, slot) = context.decide(context.keyed()?, ask).await?;
-    let Answer::Killed {
-        session,
-        identifier,
-        remaining_ms,
-    } = answer
-    else {
-        return Err(refused(answer, slot));
-    };
-    let body = KilledBody::of(session, &identifier, remaining_ms);
-    Ok(ok(slot, &body))
+    let decided = context.decide(context.keyed()?, ask).await?;
+    respond!(decided, Answer::Killed { session, identifier, remaining_ms } =>
+        KilledBody::of(session, &identifier, remaining_ms))
 }
 
 /// Requires `hard=true`, by which the operator confirms that the holder may still believe it has

@@ -103,7 +103,7 @@ fn no_lock() -> Key {
 /// Metrics for Prometheus.
 pub(crate) async fn metrics(context: Context, _: Box<Ignored>) -> Answered {
     context.sees_everything().await?;
-    let text = TextEncoder::new().encode_to_string(&context.state().metrics.gather());
+    let text = TextEncoder::new().encode_to_string(&context.state().metrics.registry.gather());
     let text = text.map_err(|error| {
         tracing::error!(%error, "the metrics can't be encoded");
         Problem::failed(&Failure::Unknown)
@@ -115,5 +115,5 @@ pub(crate) async fn metrics(context: Context, _: Box<Ignored>) -> Answered {
 /// The keys with which receipts are signed.
 pub(crate) async fn keys(context: Context, _: Box<Ignored>) -> Answered {
     let keyring = context.state().keyring.now();
-    Ok(plain(&KeySet::of(keyring.notaries())))
+    Ok(plain(&KeySet::of(&keyring.notaries)))
 }

@@ -5,7 +5,7 @@ use crate::any;
 use crate::caller::has_number;
 use crate::claims::{locks_of, warnings};
 use crate::connected;
-use crate::context::{Context, PAGE_DEFAULT, refused, unexpected};
+use crate::context::{Context, PAGE_DEFAULT, respond, unexpected};
 use crate::cursor::LastLock;
 use crate::document::{labelled, ok};
 use crate::params::{Claim, ClaimOnOne, Inspect, Lives, requests};
@@ -70,8 +70,8 @@ async fn take(context: Context, locks: Parts, claim: Box<Claim>) -> Answered {
         return Box::pin(connected::acquire(&context, acquire, warnings)).await;
     }
     let wait_ms = acquire.wait_ms;
-    let call = context.call(client, Ask::Acquire(acquire))?;
-    let mut call = call.bound_to(key);
+    let mut call = context.call(client, Ask::Acquire(acquire))?;
+    call.key = key;
     let first = context.first(&mut call).await?;
     let waits = (is_kept, is_async);
     context
@@ -96,17 +96,9 @@ pub(crate) async fn renew(context: Context, mut fields: Box<Renew>) -> Answered 
         proof: context.proof(fields.token, fields.signature, fields.session)?,
         ttl_ms: fields.ttl.map(lease_ms).transpose()?,
     };
-    let (answer, slot) = context.decide(Client::None, ask).await?;
-    let Answer::Renewed {
-        fence,
-        ttl_ms,
-        revoked_ms,
-    } = answer
-    else {
-        return Err(refused(answer, slot));
-    };
-    let body = RenewedBody::of(&context.key(), fence, ttl_ms, revoked_ms, warnings);
-    Ok(ok(slot, &body))
+    let decided = context.decide(Client::None, ask).await?;
+    respond!(decided, Answer::Renewed { fence, ttl_ms, revoked_ms } =>
+        RenewedBody::of(&context.key(), fence, ttl_ms, revoked_ms, warnings))
 }
 
 /// The new time to live of a renewed grant.
@@ -139,8 +131,8 @@ async fn convert(context: Context, locks: Parts, fields: Box<Renew>) -> Answered
     let proof = context.proof(fields.token, fields.signature, fields.session)?;
     let wait_ms = fields.wait.map_or(0, Span::ms);
     let ask = Ask::Convert(proof.convert(locks.clone(), wait_ms));
-    let key = fields.token.and_then(|token| token.key);
-    let mut call = context.call(client, ask)?.bound_to(key);
+    let mut call = context.call(client, ask)?;
+    call.key = fields.token.and_then(|token| token.key);
     match context.first(&mut call).await? {
         (Answer::Converted { fence }, _, slot) => Ok(ok(slot, &ConvertedBody::of(&locks, fence))),
         first => {
@@ -160,17 +152,9 @@ pub(crate) async fn release(context: Context, fields: Box<Release>) -> Answered 
     };
     let numbered = (fields.session, fields.seq, fields.done_through);
     let client = context.caller(numbered).await?;
-    let (answer, slot) = context.decide(client, ask).await?;
-    let Answer::Released {
-        fence,
-        already,
-        entered,
-    } = answer
-    else {
-        return Err(refused(answer, slot));
-    };
-    let body = ReleasedBody::of(&context.key(), fence, already, entered);
-    Ok(ok(slot, &body))
+    let decided = context.decide(client, ask).await?;
+    respond!(decided, Answer::Released { fence, already, entered } =>
+        ReleasedBody::of(&context.key(), fence, already, entered))
 }
 
 pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> Answered {

@@ -331,26 +331,7 @@ fn came_by(shared: &Shared, hash: &[u8; 32]) -> Option<(NodeId, String)> {
             secret_hash,
             member,
         } if secret_hash == hash => Some((member.node, member.peer.clone())),
-        Change::Join { .. }
-        | Change::Member(_)
-        | Change::Zone { .. }
-        | Change::Policy(_)
-        | Change::Add(_)
-        | Change::Role { .. }
-        | Change::Remove { .. }
-        | Change::Replace { .. }
-        | Change::Invite { .. }
-        | Change::Uninvite { .. }
-        | Change::Approve { .. }
-        | Change::Epoch(_)
-        | Change::Drain { .. }
-        | Change::Access { .. }
-        | Change::Rate { .. }
-        | Change::Enforce(_)
-        | Change::ApiKey { .. }
-        | Change::Allow(_)
-        | Change::Disallow(_)
-        | Change::RemoveUser(_) => None,
+        _ => None,
     })
 }
 
@@ -373,7 +354,7 @@ async fn put_new(context: Context, fields: Box<NewMember>, old: Option<NodeId>) 
     let mut member = reachable(places)?;
     member.role = fields.role.unwrap_or_default();
     if !context.explains() {
-        let (shared, slot, _) = context.read_config().await?;
+        let (shared, slot, _) = context.read_config(false).await?;
         if let Some((node, mark)) = put_before(&shared, old, &member) {
             return Ok(marked(mark, slot, &NewBody::of(mark, node, true)));
         }
@@ -398,7 +379,7 @@ async fn let_in(
     mut member: Member,
 ) -> Result<(Shared, NodeId, Slot, ClusterTime), Problem> {
     for _ in 0..JOIN_TRIES {
-        let (shared, slot, now) = context.read_config().await?;
+        let (shared, slot, now) = context.read_config(false).await?;
         if let Some((node, peer)) = came_by(&shared, &hash) {
             let known = shared.member(node);
             let waits = known.is_some_and(|known| known.role == Role::Observer);
@@ -439,7 +420,7 @@ async fn join_as(
     node: NodeId,
     member: &Member,
 ) -> Result<(Shared, Slot), Problem> {
-    let (shared, slot, _) = context.read_config().await?;
+    let (shared, slot, _) = context.read_config(false).await?;
     let found = known(&shared, node)?;
     if found.role != Role::Observer {
         let detail = format!(

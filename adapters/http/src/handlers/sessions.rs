@@ -9,7 +9,7 @@
 
 use crate::answers::GrantBody;
 use crate::claims::warnings;
-use crate::context::{Context, PAGE_DEFAULT, heard, refused, unexpected};
+use crate::context::{Context, PAGE_DEFAULT, heard, refused, respond, unexpected};
 use crate::cursor::Cursors;
 use crate::document::{documents, labelled, lossy, ok, texts};
 use crate::handlers::tickets::WaitingBody;
@@ -187,10 +187,8 @@ pub(crate) async fn show(context: Context, fields: Box<ShowSession>) -> Answered
 pub(crate) async fn close(context: Context, fields: Box<InSession>) -> Answered {
     let session = context.proved_session(fields.session).await?;
     let ask = Ask::CloseSession { session };
-    match context.decide(context.keyed()?, ask).await? {
-        (Answer::SessionClosed { session }, slot) => Ok(ok(slot, &ClosedBody::of(session))),
-        (answer, slot) => Err(refused(answer, slot)),
-    }
+    let decided = context.decide(context.keyed()?, ask).await?;
+    respond!(decided, Answer::SessionClosed { session } => ClosedBody::of(session))
 }
 
 pub(crate) async fn keep_alive(context: Context, fields: Box<InSession>) -> Answered {
@@ -198,10 +196,7 @@ pub(crate) async fn keep_alive(context: Context, fields: Box<InSession>) -> Answ
     context.keyed()?;
     let session = context.proved_session(fields.session).await?;
     let ask = Ask::KeepAlive { session };
-    match context.decide(Client::None, ask).await? {
-        (Answer::KeptAlive { ttl_ms, taken, .. }, slot) => {
-            Ok(ok(slot, &KeptBody::of(session, ttl_ms, &taken)))
-        }
-        (answer, slot) => Err(refused(answer, slot)),
-    }
+    let decided = context.decide(Client::None, ask).await?;
+    respond!(decided, Answer::KeptAlive { ttl_ms, taken, .. } =>
+        KeptBody::of(session, ttl_ms, &taken))
 }

@@ -192,7 +192,8 @@ async fn status(context: &Context) -> StatusBody {
         }
         _ => None,
     };
-    let (numbers, keyring) = (Numbers(state.metrics.gather()), state.keyring.now());
+    let numbers = Numbers(state.metrics.registry.gather());
+    let keyring = state.keyring.now();
     StatusBody::of(state, &config, &keyring, &numbers, leader, refuses)
 }
 

@@ -2,7 +2,7 @@
 
 use crate::answers::WaiterBody;
 use crate::caller::has_number;
-use crate::context::{Context, PAGE_DEFAULT, refused, unexpected};
+use crate::context::{Context, PAGE_DEFAULT, respond, unexpected};
 use crate::cursor::Cursors;
 use crate::document::{documents, fence_of, labelled, lossy, ok, ticket_of};
 use crate::params::requests;
@@ -146,10 +146,8 @@ pub(crate) async fn cancel(context: Context, fields: Box<Cancel>) -> Answered {
     if fields.session.is_some() {
         has_number(client)?;
     }
-    match context.decide(client, Ask::Cancel { ticket }).await? {
-        (Answer::Cancelled { ticket }, slot) => Ok(ok(slot, &CancelledBody::of(ticket))),
-        (answer, slot) => Err(refused(answer, slot)),
-    }
+    let decided = context.decide(client, Ask::Cancel { ticket }).await?;
+    respond!(decided, Answer::Cancelled { ticket } => CancelledBody::of(ticket))
 }
 
 fn ticket_in(context: &Context) -> Result<TicketId, Problem> {

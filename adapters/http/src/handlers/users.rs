@@ -131,7 +131,7 @@ fn users_of<'a>(shared: &'a Shared, now: ClusterTime, signer: &str) -> Vec<UserB
 /// Lists the users.
 pub(crate) async fn list(context: Context, fields: Box<Inspect>) -> Answered {
     let is_stale = fields.stale.unwrap_or_default();
-    let (shared, slot, now) = context.look_at_config(is_stale).await?;
+    let (shared, slot, now) = context.read_config(is_stale).await?;
     let signer = context.state().keyring.now().signer;
     let body = UsersBody::of(&shared, now, &signer);
     Ok(labelled(marked(shared.mark(), slot, &body), is_stale))

@@ -2,7 +2,7 @@
 //! change its permits.
 
 use crate::answers::WrittenBody;
-use crate::context::{Context, refused, unexpected};
+use crate::context::{Context, respond, unexpected};
 use crate::document::{ModeBody, documents, lossy, nonzero, ok};
 use crate::params::requests;
 use crate::problem::{Answered, Problem, refuse_if};
@@ -74,12 +74,8 @@ pub(crate) async fn resize(context: Context, fields: Box<Resize>) -> Answered {
     let capacity = capacity.ok_or_else(|| Problem::missing("capacity", "how many?"))?;
     let key = context.key();
     let ask = Ask::Resize { key, capacity };
-    match context.decide(context.keyed()?, ask).await? {
-        (Answer::Resized { capacity }, slot) => {
-            Ok(ok(slot, &ResizedBody::of(&context.key(), capacity)))
-        }
-        (answer, slot) => Err(refused(answer, slot)),
-    }
+    let decided = context.decide(context.keyed()?, ask).await?;
+    respond!(decided, Answer::Resized { capacity } => ResizedBody::of(&context.key(), capacity))
 }
 
 /// Checks whether a grant holds, for a program that is about to rely on it.
@@ -147,10 +143,8 @@ pub(crate) async fn write(context: Context, fields: Box<Write>) -> Answered {
         value: fields.value.map(Into::into),
         taints: fields.taints,
     });
-    match context.decide(client, Ask::Write { write, proof }).await? {
-        (Answer::Written { version }, slot) => Ok(ok(slot, &WrittenBody::of(&key, version))),
-        (answer, slot) => Err(refused(answer, slot)),
-    }
+    let decided = context.decide(client, Ask::Write { write, proof }).await?;
+    respond!(decided, Answer::Written { version } => WrittenBody::of(&key, version))
 }
 
 /// Lets a fence pass the gate of the lock, or removes the gate.
@@ -164,10 +158,8 @@ pub(crate) async fn gate(context: Context, fields: Box<Gate>) -> Answered {
     refuse_if(fence.is_some() && removes, "remove", detail)?;
     let key = context.key();
     let pass = Ask::Pass { key, fence };
-    match context.decide(context.keyed()?, pass).await? {
-        (Answer::Passed { gate }, slot) => Ok(ok(slot, &PassedBody::of(&context.key(), gate))),
-        (answer, slot) => Err(refused(answer, slot)),
-    }
+    let decided = context.decide(context.keyed()?, pass).await?;
+    respond!(decided, Answer::Passed { gate } => PassedBody::of(&context.key(), gate))
 }
 
 /// Transfers a lock from its holder to a waiting client. No other client gets it in between.
@@ -177,10 +169,7 @@ pub(crate) async fn transfer(context: Context, fields: Box<Transfer>) -> Answere
     let proof = context.proof(fields.token, fields.signature, fields.session)?;
     let numbered = (fields.session, fields.seq, fields.done_through);
     let client = context.caller(numbered).await?;
-    match context.decide(client, Ask::Transfer { proof, to }).await? {
-        (Answer::Transferred { fence, to }, slot) => {
-            Ok(ok(slot, &TransferredBody::of(&context.key(), fence, to)))
-        }
-        (answer, slot) => Err(refused(answer, slot)),
-    }
+    let decided = context.decide(client, Ask::Transfer { proof, to }).await?;
+    respond!(decided, Answer::Transferred { fence, to } =>
+        TransferredBody::of(&context.key(), fence, to))
 }
