@@ -48,20 +48,12 @@ pub(crate) enum Command {
         /// The permit of the call while it waits for the task.
         place: OwnedSemaphorePermit,
     },
-    Abandon {
-        call: CallId,
-    },
+    Abandon(CallId),
     /// A guard was dropped, or the caller of a claim went away before it got the grant.
-    Release {
-        fence: Fence,
-    },
+    Release(Fence),
     /// An event reports a change of this grant, so the client checks it.
-    Check {
-        fence: Fence,
-    },
-    Forget {
-        fence: Fence,
-    },
+    Check(Fence),
+    Forget(Fence),
     /// A resumed session has all its guards.
     Back,
     /// The client ends and leaves its session open.
@@ -361,13 +353,13 @@ impl Driver {
                 self.answers.insert(call, waiting);
                 self.take(Input::Call { call, want: *want });
             }
-            Command::Abandon { call } => {
+            Command::Abandon(call) => {
                 self.answers.remove(&call);
                 self.take(Input::Abandon { call });
             }
-            Command::Release { fence } => self.release(fence),
-            Command::Check { fence } => self.take(Input::Check { fence }),
-            Command::Forget { fence } => {
+            Command::Release(fence) => self.release(fence),
+            Command::Check(fence) => self.take(Input::Check { fence }),
+            Command::Forget(fence) => {
                 self.take(Input::Forget { fence });
                 self.forget(fence);
             }

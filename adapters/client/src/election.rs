@@ -26,8 +26,8 @@ use tenure_core::wire::codes;
 /// An election of one leader among many candidates.
 #[derive(Clone, Debug)]
 pub struct Election {
-    client: Client,
-    key: Key,
+    pub(crate) client: Client,
+    pub(crate) key: Key,
 }
 
 /// The current leader.
@@ -56,10 +56,6 @@ impl Leader {
 }
 
 impl Election {
-    pub(crate) const fn new(client: Client, key: Key) -> Self {
-        Self { client, key }
-    }
-
     /// Waits until this client is the leader, without a time limit, and publishes the value.
     /// Dropping the future leaves the queue.
     ///

@@ -142,7 +142,7 @@ impl Guard {
                     Err(_) => News::Lost(Loss::Time), // the client has ended
                 },
                 () = happens_to(fence, &mut self.told) => {
-                    self.client.mention(Command::Check { fence });
+                    self.client.mention(Command::Check(fence));
                 }
             }
         }
@@ -295,8 +295,7 @@ impl Guard {
     /// the returned proof.
     pub fn leave(mut self) -> Proof {
         self.held = false;
-        let fence = self.grant.fence;
-        self.client.mention(Command::Forget { fence });
+        self.client.mention(Command::Forget(self.grant.fence));
         self.proof()
     }
 }
@@ -370,8 +369,7 @@ pub struct NotTransferred {
 impl Drop for Guard {
     fn drop(&mut self) {
         if self.held && !matches!(self.news(), News::Lost(_)) {
-            let fence = self.grant.fence;
-            self.client.mention(Command::Release { fence });
+            self.client.mention(Command::Release(self.grant.fence));
         }
     }
 }

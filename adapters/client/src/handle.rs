@@ -359,7 +359,8 @@ impl Client {
 
     /// A leader election on the lock with this key.
     pub fn election_key(&self, key: Key) -> Election {
-        Election::new(self.inner(), key)
+        let client = self.inner();
+        Election { client, key }
     }
 
     /// The newest version of the servers' shared configuration that a server reported.
@@ -521,11 +522,10 @@ impl Drop for Asked {
             Ok(reply) => {
                 let grants = reply.iter().flat_map(|reply| granted(&reply.word));
                 for grant in grants {
-                    let fence = grant.fence;
-                    self.client.mention(Command::Release { fence });
+                    self.client.mention(Command::Release(grant.fence));
                 }
             }
-            Err(_) => self.client.mention(Command::Abandon { call }),
+            Err(_) => self.client.mention(Command::Abandon(call)),
         }
     }
 }

@@ -17,9 +17,9 @@ use tenure_core::token::{Act, PrivateKey, TokenText};
 use tenure_core::wire::codes;
 use tenure_core::wire::codes::Outcome;
 use tenure_http::ask::{Ask, ask_at, escaped};
-use tenure_rt::clock::millis;
+use tenure_rt::clock::{self, millis};
 use tenure_rt::net::Dialer;
-use tenure_rt::{clock, select};
+use tenure_rt::select;
 
 mod documents;
 
@@ -47,27 +47,6 @@ pub struct Http {
     /// The index of the server that answered last.
     at: Arc<AtomicUsize>,
     key: Option<PrivateKey>,
-}
-
-/// A request, for any server.
-struct Wanted<'a> {
-    method: &'static str,
-    path: String,
-    form: Vec<(&'a str, &'a str)>,
-    key: Option<String>,
-    patience: Duration,
-}
-
-impl<'a> Wanted<'a> {
-    const fn new(method: &'static str, path: String, form: Vec<(&'a str, &'a str)>) -> Self {
-        Self {
-            method,
-            path,
-            form,
-            key: None,
-            patience: PATIENCE,
-        }
-    }
 }
 
 impl Http {
@@ -114,15 +93,15 @@ impl Http {
         let mut form = vec![("token", token.as_str())];
         form.extend(signature.as_deref().map(|by_key| ("signature", by_key)));
         form.extend(ttl.map(|ttl| ("ttl", ttl)));
-        let wanted = Wanted::new(method, path_of(held.key()), form);
-        self.ask(wanted).await
+        let path = path_of(held.key());
+        self.ask(request(method, &path, &form), PATIENCE).await
     }
 
     /// Sends a request to one server after the other until one gives a final answer. All requests
     /// of this client are safe to repeat. Once a request may have taken effect, a later try that
     /// did not does not change that outcome.
-    async fn ask(&self, wanted: Wanted<'_>) -> Result<Value, Error> {
-        let until = clock::now().plus(wanted.patience);
+    async fn ask(&self, ask: Ask<'_>, patience: Duration) -> Result<Value, Error> {
+        let until = clock::now().plus(patience);
         let (mut outcome, mut why) = (Outcome::NotApplied, "no server answered in time".to_owned());
         for attempt in 1.. {
             let at = self.at.load(Ordering::Relaxed) % self.servers.len();
@@ -130,12 +109,6 @@ impl Http {
             if left.is_zero() {
                 break;
             }
-            let ask = Ask {
-                key: wanted.key.as_deref(),
-                method: wanted.method,
-                form: &wanted.form,
-                ..Ask::get(&wanted.path)
-            };
             // Boxed, since callers keep many of these calls in one future.
             let answer = Box::pin(ask_ready(&self.servers[at], &ask));
             let answer = clock::timeout(left, answer).await;
@@ -177,10 +150,7 @@ impl Http {
             None => format!("/v1/events?lock={lock}&limit=1"),
             Some(since) => format!("/v1/events?lock={lock}&since={since}&wait={wait}"),
         };
-        let document = self.ask(Wanted {
-            patience: PATIENCE.saturating_add(WATCH),
-            ..Wanted::new("GET", path, Vec::new())
-        });
+        let document = self.ask(Ask::get(&path), PATIENCE.saturating_add(WATCH));
         let since = document.await?["since"].as_str().map(str::to_owned);
         since.ok_or_else(confused)
     }
@@ -246,14 +216,10 @@ impl LockService for Http {
         } else {
             form.push(("mode", claim.mode.name()));
         }
-        let document = self.ask(Wanted {
-            method: "POST",
-            path: path_of(&claim.key),
-            form,
-            key: Some(request_key()?),
-            patience: PATIENCE.saturating_add(claim.wait),
-        });
-        let document = document.await?;
+        let (path, key) = (path_of(&claim.key), request_key()?);
+        let mut ask = request("POST", &path, &form);
+        ask.key = Some(&key);
+        let document = self.ask(ask, PATIENCE.saturating_add(claim.wait)).await?;
         let token = document["token"].as_str().and_then(TokenText::parse);
         let token = token.ok_or_else(confused)?;
         let lock = document["lock"].as_str();
@@ -278,8 +244,8 @@ impl LockService for Http {
     }
 
     async fn query(&self, key: &Key) -> Result<Lock, Error> {
-        let document = self.ask(Wanted::new("GET", path_of(key), Vec::new()));
-        lock_of(&document.await?).ok_or_else(confused)
+        let document = self.ask(Ask::get(&path_of(key)), PATIENCE).await?;
+        lock_of(&document).ok_or_else(confused)
     }
 
     async fn verify(&self, grant: Verify) -> Result<Verdict, Error> {
@@ -290,7 +256,7 @@ impl LockService for Http {
         let mut form = vec![("fence", fence.as_str())];
         form.extend(token.as_deref().map(|token| ("token", token)));
         let path = format!("{}:verify", path_of(&grant.key));
-        let document = self.ask(Wanted::new("POST", path, form)).await?;
+        let document = self.ask(request("POST", &path, &form), PATIENCE).await?;
         let is_held = document["held"].as_bool().ok_or_else(confused)?;
         let held = is_held.then(|| holder_of(&document).ok_or_else(confused));
         Ok(Verdict {
@@ -309,6 +275,14 @@ impl LockService for Http {
             }
             since = self.since(key, Some(&since)).await?;
         }
+    }
+}
+
+const fn request<'a>(method: &'static str, path: &'a str, form: &'a [(&str, &str)]) -> Ask<'a> {
+    Ask {
+        method,
+        form,
+        ..Ask::get(path)
     }
 }
 

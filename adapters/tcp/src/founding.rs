@@ -122,7 +122,11 @@ impl Shared {
         keep: &mut impl FnMut(&Record) -> io::Result<()>,
         waits: &watch::Sender<String>,
     ) -> Result<Founders, FoundingError> {
-        let mut teller = WaitReporter::new(waits);
+        let mut teller = WaitReporter {
+            waits,
+            began: clock::now(),
+            said_at: None,
+        };
         let mut backoff = BACKOFF_MIN;
         loop {
             let Round { answers, refusals } = self.ask_all().await?;
@@ -261,15 +265,7 @@ struct WaitReporter<'w> {
     said_at: Option<HostTime>,
 }
 
-impl<'w> WaitReporter<'w> {
-    fn new(waits: &'w watch::Sender<String>) -> Self {
-        Self {
-            waits,
-            began: clock::now(),
-            said_at: None,
-        }
-    }
-
+impl WaitReporter<'_> {
     fn tell(&mut self, text: &str) {
         let now = clock::now();
         if now.since(self.began) < SILENCE_AT_FIRST {

@@ -52,14 +52,9 @@ async fn answer(mut caller: Stream, does: Does) {
 
 async fn ask(servers: Vec<String>, patience: Duration) -> Result<Value, Error> {
     let service = Http::new(servers).expect("there are servers");
-    let wanted = Wanted {
-        method: "POST",
-        path: "/v1/locks/a".to_owned(),
-        form: Vec::new(),
-        key: Some("k".to_owned()),
-        patience,
-    };
-    service.ask(wanted).await
+    let mut ask = request("POST", "/v1/locks/a", &[]);
+    ask.key = Some("k");
+    service.ask(ask, patience).await
 }
 
 fn outcome(does: &'static [Does]) -> Outcome {
