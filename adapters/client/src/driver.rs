@@ -3,7 +3,7 @@
 use crate::error::Error;
 use crate::key_file::{KeyFile, cluster_of, is_replaced};
 use crate::options::Options;
-use crate::refusals::Refusals;
+use crate::refusals::ConnectPatience;
 use bytes::BytesMut;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -40,11 +40,11 @@ const GONE: News = News::Lost(Loss::Time);
 
 /// A command from a handle of the client.
 #[derive(Debug)]
-pub(crate) enum Command {
+pub(crate) enum DriverMessage {
     Call {
         call: CallId,
         want: Box<Want>,
-        answer: oneshot::Sender<Result<Reply, Failed>>,
+        answer: oneshot::Sender<Result<CallResult, Failed>>,
         /// The permit of the call while it waits for the task.
         place: OwnedSemaphorePermit,
     },
@@ -68,13 +68,13 @@ pub(crate) type Handle = mpsc::Sender<Infallible>;
 
 /// The result of a successful call.
 #[derive(Debug)]
-pub(crate) struct Reply {
+pub(crate) struct CallResult {
     pub(crate) word: ServerMessage,
     /// The state of each grant in the answer, from this moment on.
     pub(crate) news: Vec<watch::Receiver<News>>,
 }
 
-impl Reply {
+impl CallResult {
     /// The answer of the log to a request that changes something.
     pub(crate) fn decided(self) -> Result<Answer, Error> {
         match self.word {
@@ -100,8 +100,8 @@ type Connecting = Pin<Box<dyn Future<Output = io::Result<Stream>> + Send>>;
 type Sleeping = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// The caller that waits for the result of a call.
-struct Waiting {
-    answer: oneshot::Sender<Result<Reply, Failed>>,
+struct CallWaiter {
+    answer: oneshot::Sender<Result<CallResult, Failed>>,
     /// The grant that the call releases. Its news channel is dropped after the answer.
     gives_back: Option<Fence>,
     /// Whether the call waits for events. [`crate::Client::finish`] does not wait for it.
@@ -109,7 +109,7 @@ struct Waiting {
 }
 
 /// The state of the connection.
-enum Wire {
+enum ConnectionState {
     None,
     Connecting(LinkId, Connecting),
     Up(LinkId, Box<Stream>),
@@ -124,7 +124,7 @@ enum Woken {
 
 /// The connection and the timer.
 struct World {
-    wire: Wire,
+    wire: ConnectionState,
     input: BytesMut,
     output: BytesMut,
     timer: Sleeping,
@@ -143,9 +143,11 @@ impl World {
         let wire = &mut self.wire;
         let bytes = async move {
             match wire {
-                Wire::None => pending().await,
-                Wire::Connecting(_, connecting) => Woken::Connected(connecting.await),
-                Wire::Up(_, stream) => Woken::Exchanged(stream.exchange(input, output).await),
+                ConnectionState::None => pending().await,
+                ConnectionState::Connecting(_, connecting) => Woken::Connected(connecting.await),
+                ConnectionState::Up(_, stream) => {
+                    Woken::Exchanged(stream.exchange(input, output).await)
+                }
             }
         };
         select! {
@@ -163,13 +165,13 @@ struct Driver {
     endpoints: Vec<String>,
     api_key_file: Option<KeyFile>,
     dialer: Dialer,
-    inbox: mpsc::Receiver<Command>,
+    inbox: mpsc::Receiver<DriverMessage>,
     handles: mpsc::Receiver<Infallible>,
     /// Whether the program waits for the client to end.
     finishes: bool,
-    refusals: Refusals,
+    refusals: ConnectPatience,
     world: World,
-    answers: BTreeMap<CallId, Waiting>,
+    answers: BTreeMap<CallId, CallWaiter>,
     guards: BTreeMap<Fence, watch::Sender<News>>,
     /// Counts down the numbers of the task's own calls, whose answers are ignored.
     own_calls: u64,
@@ -210,7 +212,7 @@ impl Debug for Shown {
 pub(crate) fn start(
     options: Options,
     resumed: Option<SessionText>,
-    inbox: mpsc::Receiver<Command>,
+    inbox: mpsc::Receiver<DriverMessage>,
     handles: mpsc::Receiver<Infallible>,
 ) -> Result<Shown, Error> {
     let settings = options.settings;
@@ -238,7 +240,7 @@ pub(crate) fn start(
         is_away: resumed.is_some(),
         has_left: false,
         farewell,
-        refusals: Refusals::new(options.refusals, options.endpoints.len(), now),
+        refusals: ConnectPatience::new(options.refusals, options.endpoints.len(), now),
         endpoints: options.endpoints,
         api_key_file: options
             .api_key_file
@@ -248,7 +250,7 @@ pub(crate) fn start(
         handles,
         finishes: false,
         world: World {
-            wire: Wire::None,
+            wire: ConnectionState::None,
             input: BytesMut::new(),
             output: BytesMut::new(),
             timer: Box::pin(pending()),
@@ -320,7 +322,7 @@ impl Driver {
     }
 
     /// Takes all commands that are ready, so that they leave in one write.
-    fn commands(&mut self, first: Command) {
+    fn commands(&mut self, first: DriverMessage) {
         self.command(first);
         for _ in 1..BATCH_MAX {
             match self.inbox.try_recv() {
@@ -330,9 +332,9 @@ impl Driver {
         }
     }
 
-    fn command(&mut self, command: Command) {
+    fn command(&mut self, command: DriverMessage) {
         match command {
-            Command::Call {
+            DriverMessage::Call {
                 call,
                 want,
                 answer,
@@ -345,7 +347,7 @@ impl Driver {
                     }
                     _ => None,
                 };
-                let waiting = Waiting {
+                let waiting = CallWaiter {
                     answer,
                     gives_back,
                     watches: matches!(*want, Want::Ask(Ask::Watch(_))),
@@ -353,25 +355,25 @@ impl Driver {
                 self.answers.insert(call, waiting);
                 self.take(Input::Call { call, want: *want });
             }
-            Command::Abandon(call) => {
+            DriverMessage::Abandon(call) => {
                 self.answers.remove(&call);
                 self.take(Input::Abandon { call });
             }
-            Command::Release(fence) => self.release(fence),
-            Command::Check(fence) => self.take(Input::Check { fence }),
-            Command::Forget(fence) => {
+            DriverMessage::Release(fence) => self.release(fence),
+            DriverMessage::Check(fence) => self.take(Input::Check { fence }),
+            DriverMessage::Forget(fence) => {
                 self.take(Input::Forget { fence });
                 self.forget(fence);
             }
-            Command::Back => self.is_away = false,
-            Command::Leave => {
+            DriverMessage::Back => self.is_away = false,
+            DriverMessage::Leave => {
                 (self.is_away, self.has_left) = (true, true);
                 for guard in self.guards.values() {
                     guard.send_replace(GONE);
                 }
                 self.inbox.close(); // commands that are already queued are still taken
             }
-            Command::Finish => self.finishes = true,
+            DriverMessage::Finish => self.finishes = true,
         }
     }
 
@@ -398,26 +400,27 @@ impl Driver {
     }
 
     fn down(&mut self, link: LinkId) {
-        self.world.wire = Wire::None;
+        self.world.wire = ConnectionState::None;
         self.take(Input::Down { link });
     }
 
     /// Connects anew, because the client has another API key.
     fn reconnect(&mut self) {
-        if let Wire::Connecting(link, _) | Wire::Up(link, _) = self.world.wire {
+        if let ConnectionState::Connecting(link, _) | ConnectionState::Up(link, _) = self.world.wire
+        {
             self.down(link);
         }
     }
 
     fn connected(&mut self, result: io::Result<Stream>) {
-        let Wire::Connecting(link, _) = self.world.wire else {
+        let ConnectionState::Connecting(link, _) = self.world.wire else {
             return;
         };
         match result {
             Ok(stream) => {
                 self.world.input.clear();
                 self.world.output.clear();
-                self.world.wire = Wire::Up(link, Box::new(stream));
+                self.world.wire = ConnectionState::Up(link, Box::new(stream));
                 self.take(Input::Connected { link });
             }
             Err(error) => {
@@ -431,7 +434,7 @@ impl Driver {
     }
 
     fn exchanged(&mut self, result: &io::Result<Exchange>) {
-        let Wire::Up(link, _) = self.world.wire else {
+        let ConnectionState::Up(link, _) = self.world.wire else {
             return;
         };
         match result {
@@ -504,9 +507,9 @@ impl Driver {
                 }
                 let dialer = self.dialer.clone();
                 let connecting = async move { dialer.dial(&endpoint, CONNECT_PATIENCE).await };
-                self.world.wire = Wire::Connecting(link, Box::pin(connecting));
+                self.world.wire = ConnectionState::Connecting(link, Box::pin(connecting));
             }
-            Output::Disconnect { .. } => self.world.wire = Wire::None,
+            Output::Disconnect { .. } => self.world.wire = ConnectionState::None,
             Output::Send { bytes, .. } => self.world.output.extend_from_slice(&bytes),
             Output::Answer { call, result } => self.answer(call, result),
             Output::Grant { fence, news } => self.news(fence, news),
@@ -527,7 +530,7 @@ impl Driver {
         let grants = result.as_ref().map_or(&[][..], granted);
         let fences: Vec<Fence> = grants.iter().map(|grant| grant.fence).collect();
         let news = fences.iter().map(|fence| self.news_of(*fence)).collect();
-        let reply = result.map(|word| Reply { word, news });
+        let reply = result.map(|word| CallResult { word, news });
         if answer.send(reply).is_err() {
             for fence in fences {
                 self.release(fence); // its caller went away

@@ -1,6 +1,6 @@
 //! The guard of a lock.
 
-use crate::driver::Command;
+use crate::driver::DriverMessage;
 use crate::error::Error;
 use crate::handle::Client;
 use crate::watching::Watching;
@@ -37,7 +37,7 @@ pub struct Guard {
     slot: Slot,
     news: watch::Receiver<News>,
     /// The events of the lock. Requested only when a task waits for news, since they cost a call.
-    told: Option<Told>,
+    told: Option<GuardWatch>,
     held: bool,
     _place: OwnedSemaphorePermit,
 }
@@ -132,7 +132,7 @@ impl Guard {
     /// lock: doing so early lets other clients in, and at the given time the lock is lost anyway.
     pub async fn changed(&mut self) -> News {
         if self.told.is_none() {
-            self.told = Told::of(self);
+            self.told = GuardWatch::of(self);
         }
         let fence = self.grant.fence;
         loop {
@@ -142,7 +142,7 @@ impl Guard {
                     Err(_) => News::Lost(Loss::Time), // the client has ended
                 },
                 () = happens_to(fence, &mut self.told) => {
-                    self.client.mention(Command::Check(fence));
+                    self.client.mention(DriverMessage::Check(fence));
                 }
             }
         }
@@ -295,7 +295,7 @@ impl Guard {
     /// the returned proof.
     pub fn leave(mut self) -> Proof {
         self.held = false;
-        self.client.mention(Command::Forget(self.grant.fence));
+        self.client.mention(DriverMessage::Forget(self.grant.fence));
         self.proof()
     }
 }
@@ -303,12 +303,12 @@ impl Guard {
 /// The events of a guard's lock. They only trigger a renewal or a check, and never change the state
 /// by themselves: their server may be behind or disconnected.
 #[derive(Debug)]
-struct Told {
+struct GuardWatch {
     watching: Watching,
     _place: OwnedSemaphorePermit,
 }
 
-impl Told {
+impl GuardWatch {
     /// Follows one lock of the claim, since all are lost together. `None` if too many guards follow
     /// events already.
     fn of(guard: &Guard) -> Option<Self> {
@@ -322,7 +322,7 @@ impl Told {
 }
 
 /// Waits until a server reports an event that ended the grant, or that it may have missed one.
-async fn happens_to(fence: Fence, told: &mut Option<Told>) {
+async fn happens_to(fence: Fence, told: &mut Option<GuardWatch>) {
     let concerns = |transition: &Transition| {
         let ends = matches!(
             transition.what,
@@ -369,7 +369,8 @@ pub struct NotTransferred {
 impl Drop for Guard {
     fn drop(&mut self) {
         if self.held && !matches!(self.news(), News::Lost(_)) {
-            self.client.mention(Command::Release(self.grant.fence));
+            self.client
+                .mention(DriverMessage::Release(self.grant.fence));
         }
     }
 }

@@ -1,7 +1,9 @@
 //! The handle through which a program uses the client.
 
 use crate::driver;
-use crate::driver::{CALLS_QUEUED_MAX, Command, Handle, Reply, Shown, WORDS_QUEUED_MAX, granted};
+use crate::driver::{
+    CALLS_QUEUED_MAX, CallResult, DriverMessage, Handle, Shown, WORDS_QUEUED_MAX, granted,
+};
 use crate::election::Election;
 use crate::error::Error;
 use crate::lock::LockRequest;
@@ -32,15 +34,15 @@ const TOLD_MAX: usize = 256;
 /// handle and all guards are gone, the client closes its session.
 #[derive(Clone, Debug)]
 pub struct Client {
-    shared: Arc<Shared>,
+    shared: Arc<HandleState>,
     /// `None` inside guards, elections and watches, so that [`Self::finish`] does not wait for
     /// unused ones.
     _handle: Option<Handle>,
 }
 
 #[derive(Debug)]
-struct Shared {
-    commands: mpsc::Sender<Command>,
+struct HandleState {
+    commands: mpsc::Sender<DriverMessage>,
     next_call: AtomicU64,
     has_session: bool,
     key: Option<PublicKey>,
@@ -106,7 +108,7 @@ impl Client {
         let (commands, inbox) = mpsc::channel(WORDS_QUEUED_MAX);
         let (handle, handles) = mpsc::channel(1);
         let shown = driver::start(options, resumed, inbox, handles)?;
-        let shared = Shared {
+        let shared = HandleState {
             places: Arc::new(Semaphore::new(CALLS_QUEUED_MAX)),
             guards: Arc::new(Semaphore::new(HOLDS_MAX)),
             told: Arc::new(Semaphore::new(TOLD_MAX)),
@@ -406,7 +408,7 @@ impl Client {
     /// See [`Self::session`].
     pub async fn leave(self) -> Result<SessionText, Error> {
         let session = self.session().await?;
-        let left = self.shared.commands.send(Command::Leave).await;
+        let left = self.shared.commands.send(DriverMessage::Leave).await;
         left.map_err(|_| Error::Closed)?;
         self.finish().await;
         Ok(session)
@@ -430,7 +432,7 @@ impl Client {
     pub async fn finish(self) {
         let mut ended = self.shared.shown.ended.clone();
         // The send fails if the client has ended. Then there is nothing to finish.
-        drop(self.shared.commands.send(Command::Finish).await);
+        drop(self.shared.commands.send(DriverMessage::Finish).await);
         drop(self);
         while ended.changed().await.is_ok() {}
     }
@@ -441,18 +443,18 @@ impl Client {
 
     /// Makes a call and waits for its result. If the caller drops the future, a waiting claim
     /// leaves the queue.
-    pub(crate) async fn call(&self, want: Want) -> Result<Reply, Error> {
+    pub(crate) async fn call(&self, want: Want) -> Result<CallResult, Error> {
         self.ask(want).await?.end().await
     }
 
     /// Passes a call to the client's task. The task makes it even if the caller does not wait for
     /// the result.
-    pub(crate) async fn ask(&self, want: Want) -> Result<Asked, Error> {
+    pub(crate) async fn ask(&self, want: Want) -> Result<PendingCall, Error> {
         let place = Arc::clone(&self.shared.places).acquire_owned().await;
         let place = place.map_err(|_| Error::Closed)?;
         let call = CallId(self.shared.next_call.fetch_add(1, Ordering::Relaxed));
         let (answer, answered) = oneshot::channel();
-        let command = Command::Call {
+        let command = DriverMessage::Call {
             call,
             want: Box::new(want),
             answer,
@@ -460,7 +462,7 @@ impl Client {
         };
         let sent = self.shared.commands.send(command).await;
         sent.map_err(|_| Error::Closed)?;
-        Ok(Asked {
+        Ok(PendingCall {
             client: self.inner(),
             call,
             answered,
@@ -481,7 +483,7 @@ impl Client {
 
     /// Sends a command that needs no answer. It never finds the queue full, which has room for one
     /// such command of each guard and each call.
-    pub(crate) fn mention(&self, command: Command) {
+    pub(crate) fn mention(&self, command: DriverMessage) {
         let said = self.shared.commands.try_send(command);
         let is_lost = matches!(said, Err(TrySendError::Full(_)));
         debug_assert!(
@@ -492,24 +494,24 @@ impl Client {
 }
 
 /// A call that the client's task has taken.
-pub(crate) struct Asked {
+pub(crate) struct PendingCall {
     client: Client,
     call: CallId,
-    answered: oneshot::Receiver<Result<Reply, Failed>>,
+    answered: oneshot::Receiver<Result<CallResult, Failed>>,
     /// Whether the result was received.
     is_over: bool,
 }
 
-impl Asked {
+impl PendingCall {
     /// Waits for the result of the call.
-    pub(crate) async fn end(mut self) -> Result<Reply, Error> {
+    pub(crate) async fn end(mut self) -> Result<CallResult, Error> {
         let reply = (&mut self.answered).await;
         self.is_over = true;
         reply.map_err(|_| Error::Closed)?.map_err(Error::Failed)
     }
 }
 
-impl Drop for Asked {
+impl Drop for PendingCall {
     /// The caller does not wait any more. The result may already be here: then the locks that it
     /// granted are released.
     fn drop(&mut self) {
@@ -522,10 +524,10 @@ impl Drop for Asked {
             Ok(reply) => {
                 let grants = reply.iter().flat_map(|reply| granted(&reply.word));
                 for grant in grants {
-                    self.client.mention(Command::Release(grant.fence));
+                    self.client.mention(DriverMessage::Release(grant.fence));
                 }
             }
-            Err(_) => self.client.mention(Command::Abandon(call)),
+            Err(_) => self.client.mention(DriverMessage::Abandon(call)),
         }
     }
 }

@@ -6,7 +6,7 @@ use tenure_core::time::HostTime;
 
 /// Counts refused connections until a server answers.
 #[derive(Debug)]
-pub(crate) struct Refusals {
+pub(crate) struct ConnectPatience {
     /// How long connections may be refused. `None` means no limit.
     patience: Option<Duration>,
     began: HostTime,
@@ -14,7 +14,7 @@ pub(crate) struct Refusals {
     in_a_row: usize,
 }
 
-impl Refusals {
+impl ConnectPatience {
     pub(crate) const fn new(patience: Option<Duration>, servers: usize, now: HostTime) -> Self {
         Self {
             patience,

@@ -1,6 +1,6 @@
 //! Resuming the session of an earlier process (advanced).
 
-use crate::driver::Command;
+use crate::driver::DriverMessage;
 use crate::error::Error;
 use crate::guard::Guard;
 use crate::handle::Client;
@@ -65,7 +65,7 @@ impl Client {
             }
             waiting.extend(belongings.waiting); // only the first page has them
             if !belongings.more {
-                client.mention(Command::Back);
+                client.mention(DriverMessage::Back);
                 return Ok(Resumed {
                     client,
                     guards,

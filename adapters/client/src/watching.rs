@@ -14,7 +14,7 @@ use tenure_core::query::{EventId, EventPage, EventQuery, Scope};
 /// after this time. The next request continues where it ended.
 const WAIT_MS: u64 = 15_000;
 
-type Asked = Pin<Box<dyn Future<Output = Result<Seen<EventPage>, Error>> + Send + Sync>>;
+type PageFuture = Pin<Box<dyn Future<Output = Result<Seen<EventPage>, Error>> + Send + Sync>>;
 
 /// Receives the events of some locks in the order of the log: each once, and all that the servers
 /// remember.
@@ -24,7 +24,7 @@ pub struct Watching {
     after: EventId,
     /// The request that is under way. It survives a dropped [`Self::next`], so a loop that also
     /// waits for other things sends no second request.
-    asked: Option<Asked>,
+    asked: Option<PageFuture>,
 }
 
 impl Debug for Watching {

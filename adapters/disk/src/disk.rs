@@ -36,7 +36,7 @@ pub struct Disk {
     pub(crate) active: Active,
     pub(crate) spares: Spares,
     pub(crate) readers: BTreeMap<SegmentNo, File>,
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<DiskState>,
     pub(crate) files: Files,
     /// Released last.
     pub(crate) _lock: Arc<Lock>,
@@ -44,7 +44,7 @@ pub struct Disk {
 
 /// The state that the appending thread shares with the threads that sync and write snapshots.
 #[derive(Debug, Default)]
-pub(crate) struct Shared {
+pub(crate) struct DiskState {
     counters: Mutex<Counters>,
     /// Whether a write or a sync failed.
     failed: AtomicBool,
@@ -59,7 +59,7 @@ pub(crate) struct Shared {
 /// A snapshot without a write for this time does not count as being written.
 const KEEPS: Duration = Duration::from_secs(2);
 
-impl Shared {
+impl DiskState {
     /// Passes on the result of a write or a sync. After an error the disk refuses every call.
     pub(crate) fn or_fail<T>(&self, result: Result<T, DiskError>) -> Result<T, DiskError> {
         result.inspect_err(|_| self.failed.store(true, Ordering::SeqCst))
@@ -97,7 +97,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Reads the counters of a disk, from any thread.
 #[derive(Clone, Debug)]
-pub struct Counting(Arc<Shared>);
+pub struct Counting(Arc<DiskState>);
 
 impl Counting {
     /// The counters since the disk was opened.
@@ -110,11 +110,11 @@ impl Counting {
 /// thread. Until then no other group can be sealed.
 #[must_use = "a group is durable only once it is synced"]
 pub struct Sealed {
-    shared: Arc<Shared>,
-    stored: Option<Stored>,
+    shared: Arc<DiskState>,
+    stored: Option<WrittenGroup>,
 }
 
-struct Stored {
+struct WrittenGroup {
     file: Arc<File>,
     path: PathBuf,
     bytes: u64,
@@ -296,7 +296,7 @@ impl Disk {
         }
     }
 
-    fn store(&mut self, group: Group) -> Result<Stored, DiskError> {
+    fn store(&mut self, group: Group) -> Result<WrittenGroup, DiskError> {
         if group.segment != self.active.number() {
             self.next_segment(group.segment)?;
         }
@@ -306,7 +306,7 @@ impl Disk {
         self.shared.in_flight.store(true, Ordering::SeqCst);
         let bytes = u64::try_from(group.bytes.len()).unwrap_or(u64::MAX);
         self.files.stored(&path, group.offset, group.bytes);
-        Ok(Stored {
+        Ok(WrittenGroup {
             file: Arc::clone(self.active.file()),
             path,
             bytes,

@@ -8,7 +8,7 @@
 //! A start never falls back to an older snapshot. The newest may come from a peer and cover slots
 //! for which the log here holds values that were accepted but never chosen.
 
-use crate::disk::Shared;
+use crate::disk::DiskState;
 use crate::error::DiskError;
 use crate::files::{self, Files, advise};
 use crate::lock::Lock;
@@ -46,7 +46,7 @@ pub struct Keeper {
     folder: PathBuf,
     unfinished: PathBuf,
     files: Files,
-    shared: Arc<Shared>,
+    shared: Arc<DiskState>,
     writing: Option<Writing>,
     /// Why the last snapshot was given up.
     given_up: Option<String>,
@@ -76,7 +76,7 @@ impl Keeper {
         dir: &Path,
         cluster: ClusterId,
         files: Files,
-        shared: Arc<Shared>,
+        shared: Arc<DiskState>,
         lock: Arc<Lock>,
     ) -> Result<Self, DiskError> {
         let keeper = Self {

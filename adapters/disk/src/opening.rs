@@ -1,7 +1,7 @@
 //! Creating and opening a data directory.
 
 use crate::active::Active;
-use crate::disk::{Disk, Shared};
+use crate::disk::{Disk, DiskState};
 use crate::error::DiskError;
 use crate::files::Files;
 use crate::keeper::Keeper;
@@ -146,7 +146,7 @@ pub struct Opening {
     segments: Segments,
     file: SuperblockFile,
     superblock: Durable,
-    shared: Arc<Shared>,
+    shared: Arc<DiskState>,
     keeper: Keeper,
     newest: Option<SnapshotId>,
     /// The log above the newest snapshot, if it was already read.
@@ -169,7 +169,7 @@ impl Opening {
         let pending = file.read(dir, options.since_1970)?;
         check_owner(dir, owner, pending.superblock().identity)?;
         let superblock = file.write(pending)?;
-        let shared = Arc::new(Shared::default());
+        let shared = Arc::new(DiskState::default());
         let keeper = Keeper::open(dir, owner.cluster, files, shared.clone(), lock.clone())?;
         let newest = keeper.named()?.first().copied();
         Ok(Self {

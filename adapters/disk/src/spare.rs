@@ -8,7 +8,7 @@
 //! While there is no room, no zeros are written in vain. Free space is left to the snapshot that
 //! allows the log to be truncated.
 
-use crate::disk::Shared;
+use crate::disk::DiskState;
 use crate::error::DiskError;
 use crate::segments::Segments;
 use std::collections::VecDeque;
@@ -47,11 +47,11 @@ pub(crate) struct Spares {
     ready: VecDeque<(SegmentNo, File)>,
     making: Option<Receiver<Made>>,
     /// The last failed attempt to make a segment.
-    failed: Option<Failed>,
-    shared: Arc<Shared>,
+    failed: Option<SpareRetry>,
+    shared: Arc<DiskState>,
 }
 
-struct Failed {
+struct SpareRetry {
     error: DiskError,
     at: Instant,
     /// How long after `at` the next attempt begins.
@@ -65,7 +65,7 @@ impl Spares {
         sizes: Sizes,
         first: SegmentNo,
         found: Vec<(SegmentNo, File)>,
-        shared: Arc<Shared>,
+        shared: Arc<DiskState>,
     ) -> Self {
         let next = found.last().map_or(first, |(number, _)| number.next());
         let mut spares = Self {
@@ -88,7 +88,7 @@ impl Spares {
     /// A sync failed. It is not tried again, although there may be segments left.
     pub(crate) fn check(&mut self) -> Result<(), DiskError> {
         self.poll();
-        let broken = |failed: &mut Failed| failed.error.is_failed_sync();
+        let broken = |failed: &mut SpareRetry| failed.error.is_failed_sync();
         self.failed
             .take_if(broken)
             .map_or(Ok(()), |failed| Err(failed.error))
@@ -122,7 +122,7 @@ impl Spares {
     }
 
     fn try_again(&mut self) {
-        let due = |failed: &Failed| failed.at.elapsed() >= failed.wait;
+        let due = |failed: &SpareRetry| failed.at.elapsed() >= failed.wait;
         let is_due = self.making.is_none() && self.failed.as_ref().is_some_and(due);
         if is_due && !self.shared.is_keeping() {
             self.begin();
@@ -172,14 +172,14 @@ impl Spares {
     }
 
     /// If zeros were written in vain, they took space from other programs. So the pause grows.
-    fn failure(&self, error: DiskError, cost: Cost) -> Failed {
+    fn failure(&self, error: DiskError, cost: Cost) -> SpareRetry {
         let before = self.failed.as_ref().map_or(AGAIN, |failed| failed.wait);
         let wait = match cost {
             Cost::Nothing => AGAIN,
             Cost::Zeros => (before * 2).min(AGAIN_MAX),
         };
         let at = Instant::now();
-        Failed { error, at, wait }
+        SpareRetry { error, at, wait }
     }
 
     fn top_up(&mut self) {

@@ -1,7 +1,7 @@
 //! Claims for any of many locks: the locks to choose from, and the one to begin with.
 
 use crate::context::{Context, unexpected};
-use crate::params::{Claim, Pick, mode_of};
+use crate::params::{ClaimParams, Pick, mode_of};
 use crate::problem::{Problem, refuse_if};
 use bytes::Bytes;
 use std::hash::{BuildHasher, RandomState};
@@ -15,7 +15,7 @@ use tenure_core::query::Listing;
 
 /// The locks that match the request, as this server knows them. The claim names exactly these, even
 /// if others match later.
-pub(crate) async fn found(context: &Context, claim: &mut Claim) -> Result<Parts, Problem> {
+pub(crate) async fn found(context: &Context, claim: &mut ClaimParams) -> Result<Parts, Problem> {
     let mode = mode_of(claim.sharing())?;
     if !is_search(claim) {
         let detail =
@@ -46,7 +46,7 @@ pub(crate) async fn found(context: &Context, claim: &mut Claim) -> Result<Parts,
     Parts::alike(found, mode).map_err(|_| Problem::not_found(detail))
 }
 
-const fn is_search(claim: &Claim) -> bool {
+const fn is_search(claim: &ClaimParams) -> bool {
     claim.prefix.is_some() || claim.selector.is_some() || claim.condition.is_some()
 }
 
@@ -67,7 +67,7 @@ async fn search(context: &Context, listing: Listing, is_stale: bool) -> Result<V
 
 /// Refuses fields that would otherwise be ignored. A claim either names its locks, or searches for
 /// them.
-pub(crate) fn check(claim: &Claim) -> Result<(), Problem> {
+pub(crate) fn check(claim: &ClaimParams) -> Result<(), Problem> {
     let has_pairs = claim.key_values.is_some();
     let is_named = has_pairs || claim.all.is_some();
     let detail = "either name the locks, or search for them by `labels`, `selector` and `prefix`";
@@ -79,7 +79,7 @@ pub(crate) fn check(claim: &Claim) -> Result<(), Problem> {
 }
 
 /// The index of the lock to try first, if any of them will do.
-pub(crate) fn begin(claim: &Claim, locks: &Parts) -> Result<Option<u8>, Problem> {
+pub(crate) fn begin(claim: &ClaimParams, locks: &Parts) -> Result<Option<u8>, Problem> {
     match claim.any {
         None if is_search(claim) => {
             let detail = "a search needs `any`: a claim for all of its locks must name them";

@@ -19,12 +19,12 @@ const IDEMPOTENCY_KEY_BYTES_MAX: usize = 255;
 
 /// The session of a request, the number of the request in it, and up to which number the client has
 /// all answers.
-pub(crate) type Numbered = (Option<SessionText>, Option<RequestSeq>, Option<RequestSeq>);
+pub(crate) type SessionNumbers = (Option<SessionText>, Option<RequestSeq>, Option<RequestSeq>);
 
 impl Context {
     /// The client of this request, by which a retry is recognized. Every request proves its
     /// session, since the next one may go to another server.
-    pub(crate) async fn caller(&self, numbered: Numbered) -> Result<Client, Problem> {
+    pub(crate) async fn caller(&self, numbered: SessionNumbers) -> Result<Client, Problem> {
         let client = client_in(self.keyed()?, numbered)?;
         if let (Some(session), ..) = numbered {
             self.prove(session).await?;
@@ -125,7 +125,10 @@ impl Context {
 }
 
 /// The number of the request in its session, its key, or neither.
-fn client_in(keyed: Client, (session, seq, done_through): Numbered) -> Result<Client, Problem> {
+fn client_in(
+    keyed: Client,
+    (session, seq, done_through): SessionNumbers,
+) -> Result<Client, Problem> {
     let (session, seq) = match (session, seq) {
         (Some(shown), Some(seq)) => (shown.session, seq),
         (None, Some(_)) => {

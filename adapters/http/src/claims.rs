@@ -2,7 +2,7 @@
 
 use crate::any;
 use crate::connected;
-use crate::params::{Claim, Lives, Sharing, mode_of};
+use crate::params::{ClaimParams, Lives, Sharing, mode_of};
 use crate::problem::{Problem, refuse_if};
 use bytes::Bytes;
 use tenure_core::limits::TTL_MS_DEFAULT;
@@ -11,7 +11,7 @@ use tenure_core::machine::key::Key;
 use tenure_core::machine::parts::Parts;
 use tenure_core::values::Span;
 
-impl Claim {
+impl ClaimParams {
     pub(crate) const fn sharing(&self) -> Sharing {
         (self.mode, self.permits, self.capacity)
     }

@@ -5,10 +5,10 @@ use crate::credentials::{on_behalf_of, principal, proved_user};
 use crate::cursor::Cursors;
 use crate::explain;
 use crate::gateway::{Call, Gateway, NoAnswer};
-use crate::hang_up::{Count, Counted};
+use crate::hang_up::{Count, CountGuard};
 use crate::keyring::Keyrings;
 use crate::keys;
-use crate::metrics::Metrics;
+use crate::metrics::HttpMetrics;
 use crate::pages::Pages;
 use crate::params::Params;
 use crate::problem::Problem;
@@ -55,7 +55,7 @@ pub(crate) struct AppState {
     pub(crate) keyring: Keyrings,
     /// The certificates that an operator provided.
     pub(crate) given: Given,
-    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) metrics: Arc<HttpMetrics>,
     pub(crate) survey: Survey,
     /// Pages of events that listeners share.
     pub(crate) pages: Pages,
@@ -208,7 +208,7 @@ impl Context {
     }
 
     /// Counts the request as one that waits for a lock, until the result is dropped.
-    pub(crate) fn waits(&self) -> Option<Counted> {
+    pub(crate) fn waits(&self) -> Option<CountGuard> {
         let waiting = self.head.extensions.get::<Count>();
         waiting.map(Count::one_more)
     }

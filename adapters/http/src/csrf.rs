@@ -47,7 +47,7 @@ pub(crate) async fn if_it_is_wanted(
 
 /// What the host name in the address of a request stands for.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Named {
+enum HostKind {
     /// This server.
     Here,
     /// An upstream of a proxy, such as `tenure`. A name without a dot is not that of a website, and
@@ -57,7 +57,7 @@ enum Named {
     Anywhere,
 }
 
-impl Named {
+impl HostKind {
     fn by(name: &Authority, state: &AppState) -> Self {
         let host = name.host();
         let host = host.strip_suffix('.').unwrap_or(host);
@@ -92,16 +92,16 @@ fn check_names(state: &AppState, request: &Request) -> Result<(), Problem> {
     // Browsers accept host names that the standard does not allow.
     let by = |host: &str| {
         host.parse()
-            .map_or(Named::Anywhere, |name| Named::by(&name, state))
+            .map_or(HostKind::Anywhere, |name| HostKind::by(&name, state))
     };
-    let named = host.map_or(Named::Here, by);
-    if named == Named::Anywhere {
+    let named = host.map_or(HostKind::Here, by);
+    if named == HostKind::Anywhere {
         let detail = "open this server by an IP address, `localhost`, a name in the list of members or in its \
                       setting `names`, or through a proxy with TLS";
         return Err(Problem::bad_value("Host", detail));
     }
     // Behind an upstream, only the proxy knows the origin that it serves.
-    let origin = origin.filter(|_| named == Named::Here);
+    let origin = origin.filter(|_| named == HostKind::Here);
     let is_same = |origin: &str| {
         let (_, authority) = origin.split_once("://").unwrap_or_default();
         host.is_some_and(|host| host.eq_ignore_ascii_case(authority))

@@ -23,14 +23,14 @@ pub(crate) const BODY_BYTES_MAX: usize = 64 << 10;
 pub(crate) const BODY_PATIENCE: Duration = Duration::from_secs(10);
 
 /// The value of one field.
-pub(crate) enum Given<'a> {
+pub(crate) enum RawField<'a> {
     /// Text from a query, a form or a header.
     Text(Cow<'a, str>),
     /// Raw JSON.
     Json(&'a RawValue),
 }
 
-impl<'a> Given<'a> {
+impl<'a> RawField<'a> {
     /// Whether it is `null`. Many programs write that for each field that is not set.
     pub(crate) fn is_null(&self) -> bool {
         matches!(self, Self::Json(raw) if raw.get() == "null")
@@ -125,13 +125,13 @@ fn is_over_limit(error: &axum::Error) -> bool {
 }
 
 /// Takes the name and the value of a field.
-type Setter<'s> = &'s mut dyn FnMut(&str, Given<'_>) -> Result<(), Problem>;
+type Setter<'s> = &'s mut dyn FnMut(&str, RawField<'_>) -> Result<(), Problem>;
 
 /// Calls `set` with each field of the query and of the body.
 pub(crate) fn each(
     head: &Parts,
     body: &[u8],
-    mut set: impl FnMut(&str, Given<'_>) -> Result<(), Problem>,
+    mut set: impl FnMut(&str, RawField<'_>) -> Result<(), Problem>,
 ) -> Result<(), Problem> {
     if let Some(query) = head.uri.query() {
         each_pair(query.as_bytes(), "query", &mut set)?;
@@ -170,7 +170,7 @@ fn each_member(body: &[u8], set: Setter<'_>) -> Result<(), Problem> {
     let Members(members) = serde_json::from_slice(body)
         .map_err(|error| Problem::bad_value("body", format!("not a JSON object: {error}")))?;
     for (name, value) in members {
-        set(&name, Given::Json(value))?;
+        set(&name, RawField::Json(value))?;
     }
     Ok(())
 }
@@ -191,7 +191,7 @@ fn each_pair(text: &[u8], place: &'static str, set: Setter<'_>) -> Result<(), Pr
             plain.map_err(|detail| Problem::bad_value(place, detail))
         };
         let (name, value) = (plain(name)?, plain(value)?);
-        set(&name, Given::Text(value.into()))?;
+        set(&name, RawField::Text(value.into()))?;
     }
     Ok(())
 }

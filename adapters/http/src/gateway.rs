@@ -27,11 +27,11 @@ const AGAIN_PAUSE: Duration = Duration::from_millis(250);
 /// The connection to the node for all requests of this listener.
 pub(crate) struct Gateway {
     conn: Conn,
-    shared: Arc<Shared>,
+    shared: Arc<GatewayState>,
 }
 
 #[derive(Default)]
-struct Shared {
+struct GatewayState {
     mailbox: Mutex<Mailbox>,
     news: Notify,
     calls: Mutex<Calls>,
@@ -52,12 +52,12 @@ struct Mailbox {
 #[derive(Default)]
 struct Calls {
     next: u64,
-    waiting: BTreeMap<u64, Waiting>,
+    waiting: BTreeMap<u64, ReplySlot>,
     is_closed: bool,
 }
 
 #[derive(Default)]
-struct Waiting {
+struct ReplySlot {
     /// The latest reply. It replaces "queued", which no longer matters once the final reply is
     /// known.
     reply: Option<Reply>,
@@ -95,7 +95,7 @@ pub(crate) const fn release(proof: Proof) -> Ask {
     Ask::Release { proof, all: true }
 }
 
-impl Waiting {
+impl ReplySlot {
     fn wake(&mut self) {
         if let Some(waker) = self.waker.take() {
             waker.wake();
@@ -110,7 +110,7 @@ pub(crate) struct NoAnswer;
 impl Gateway {
     /// Connects to the node behind `sender`, and starts a task that ends when the node stops.
     pub(crate) async fn open(sender: &NodeSender) -> Result<(Arc<Self>, JoinHandle<()>), Stopped> {
-        let shared = Arc::<Shared>::default();
+        let shared = Arc::<GatewayState>::default();
         let mail = Mail {
             shared: Arc::clone(&shared),
             batch: Vec::new(),
@@ -153,7 +153,7 @@ impl Gateway {
         let mut calls = lock(&self.shared.calls);
         calls.next += 1;
         let number = calls.next << 1 | u64::from(is_kept);
-        calls.waiting.insert(number, Waiting::default());
+        calls.waiting.insert(number, ReplySlot::default());
         drop(calls);
         Call {
             shared: &self.shared,
@@ -194,7 +194,7 @@ impl Gateway {
 /// One request, until its last reply. If it is dropped earlier, the node learns that the caller
 /// disconnected.
 pub(crate) struct Call<'a> {
-    shared: &'a Shared,
+    shared: &'a GatewayState,
     number: u64,
     is_over: bool,
     returns: bool,
@@ -264,7 +264,7 @@ const fn is_last(reply: &Reply) -> bool {
 
 /// The host's side of the mailbox.
 struct Mail {
-    shared: Arc<Shared>,
+    shared: Arc<GatewayState>,
     batch: Vec<(u64, Reply)>,
 }
 
@@ -321,7 +321,7 @@ impl Calls {
         }
         if mail.is_closed {
             self.is_closed = true;
-            self.waiting.values_mut().for_each(Waiting::wake);
+            self.waiting.values_mut().for_each(ReplySlot::wake);
         }
     }
 }

@@ -22,9 +22,9 @@ const AHEAD_BYTES_MAX: usize = 64 << 10;
 
 /// A connection that both hyper and the check for disconnected clients can read.
 #[derive(Clone)]
-pub(crate) struct Socket(Arc<Mutex<Heard>>);
+pub(crate) struct Socket(Arc<Mutex<ReadAheadStream>>);
 
-struct Heard {
+struct ReadAheadStream {
     stream: TokioIo<Stream>,
     /// Bytes that were read by the check, and not yet by hyper.
     ahead: BytesMut,
@@ -34,7 +34,7 @@ impl Socket {
     pub(crate) fn new(stream: Stream) -> Self {
         let stream = TokioIo::new(stream);
         let ahead = BytesMut::new();
-        Self(Arc::new(Mutex::new(Heard { stream, ahead })))
+        Self(Arc::new(Mutex::new(ReadAheadStream { stream, ahead })))
     }
 
     /// Returns when the client has disconnected while one of its requests was `waiting`.
@@ -51,7 +51,7 @@ impl Socket {
     }
 }
 
-impl Heard {
+impl ReadAheadStream {
     /// Reads ahead until the end of the connection.
     fn poll_end(&mut self, context: &mut Context<'_>) -> Poll<()> {
         while self.ahead.len() < AHEAD_BYTES_MAX {
@@ -113,16 +113,16 @@ impl Count {
     }
 
     /// Counts one more until the result is dropped.
-    pub(crate) fn one_more(&self) -> Counted {
+    pub(crate) fn one_more(&self) -> CountGuard {
         self.0.send_modify(|count| *count += 1);
-        Counted(self.clone())
+        CountGuard(self.clone())
     }
 }
 
 /// Counts as one until it is dropped.
-pub(crate) struct Counted(Count);
+pub(crate) struct CountGuard(Count);
 
-impl Drop for Counted {
+impl Drop for CountGuard {
     fn drop(&mut self) {
         self.0.0.send_modify(|count| *count -= 1);
     }

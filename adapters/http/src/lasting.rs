@@ -12,7 +12,7 @@ use tenure_rt::sync::mpsc;
 
 /// The first part of the body, and the lines that follow. It is dropped with the connection, or
 /// with its stream.
-struct Lines {
+struct StreamedBody {
     first: Option<Body>,
     more: mpsc::Receiver<Bytes>,
 }
@@ -26,11 +26,11 @@ pub(crate) fn lasting(mut answer: Response, more: mpsc::Receiver<Bytes>) -> Resp
     headers.insert(ACCEL_BUFFERING, HeaderValue::from_static("no"));
     answer.map(|first| {
         let first = Some(first);
-        Body::new(Lines { first, more })
+        Body::new(StreamedBody { first, more })
     })
 }
 
-impl HttpBody for Lines {
+impl HttpBody for StreamedBody {
     type Data = Bytes;
     type Error = axum::Error;
 

@@ -10,7 +10,7 @@ use tenure_host::metrics::shown;
 use tenure_rt::clock;
 
 /// The metrics of this server, including those of HTTP.
-pub(crate) struct Metrics {
+pub(crate) struct HttpMetrics {
     pub(crate) registry: Registry,
     began: HostTime,
     responses: IntCounterVec,
@@ -18,7 +18,7 @@ pub(crate) struct Metrics {
     pub(crate) failures: Seldom,
 }
 
-impl Metrics {
+impl HttpMetrics {
     pub(crate) fn new(registry: Registry) -> Self {
         let responses = Opts::new("tenure_http_responses_total", "HTTP answers, by status.");
         Self {

@@ -31,7 +31,7 @@ type Answering = Pin<Box<dyn Future<Output = Answered> + Send>>;
 
 /// The form of an answer.
 #[derive(Clone, Copy)]
-pub(crate) enum Answer {
+pub(crate) enum ResponseForm {
     /// JSON with this schema.
     Json(fn(&mut SchemaGenerator) -> Schema),
     /// JSON with this schema, or status 202 with a ticket for a claim that waits.
@@ -44,7 +44,7 @@ pub(crate) enum Answer {
 
 /// A method of an address.
 #[derive(Clone, Copy)]
-pub(crate) struct Operation {
+pub(crate) struct ApiOperation {
     pub(crate) method: &'static str,
     /// The path in the notation of `OpenAPI`.
     pub(crate) path: &'static str,
@@ -62,7 +62,7 @@ pub(crate) struct Operation {
     pub(crate) needs: &'static [&'static str],
     /// The optional fields that its example includes.
     pub(crate) shows: &'static [&'static str],
-    pub(crate) answer: Answer,
+    pub(crate) answer: ResponseForm,
     /// The error codes that only this operation has.
     pub(crate) refuses: &'static [Code],
 }
@@ -76,9 +76,9 @@ macro_rules! operations {
         $summary:literal, $about:literal $(, $more:ident: $value:expr)*;
     )*) => {
         /// All operations of this API.
-        pub(crate) const OPERATIONS: &[Operation] = &[$(Operation {
+        pub(crate) const OPERATIONS: &[ApiOperation] = &[$(ApiOperation {
             $($more: $value,)*
-            ..Operation {
+            ..ApiOperation {
                 method: stringify!($method),
                 path: $path,
                 id: stringify!($id),
@@ -116,7 +116,7 @@ pub(crate) async fn run<P: Params, F: Future<Output = Answered>>(
     handler(context, fields).await
 }
 
-impl Operation {
+impl ApiOperation {
     /// Answers a request.
     pub(crate) async fn answer(&self, context: Context, body: Body) -> Answered {
         let mut said = Bytes::new();
@@ -270,13 +270,13 @@ impl Operation {
         let document = |schema: Schema| json!({"application/json": {"schema": schema}});
         let text = json!({"schema": {"type": "string"}});
         let done = match self.answer {
-            Answer::Json(of) | Answer::JsonOrTicket(of) => document(of(schemas)),
-            Answer::JsonOrEvents(of) => {
+            ResponseForm::Json(of) | ResponseForm::JsonOrTicket(of) => document(of(schemas)),
+            ResponseForm::JsonOrEvents(of) => {
                 let mut either = document(of(schemas));
                 either["text/event-stream"] = text;
                 either
             }
-            Answer::Text => json!({"text/plain": text}),
+            ResponseForm::Text => json!({"text/plain": text}),
         };
         let mut responses = Map::new();
         let mut add = |status: &str, about: &str, content: Value| {
@@ -284,7 +284,7 @@ impl Operation {
             responses.insert(status.to_owned(), response);
         };
         add("200", "It is so.", done);
-        if let Answer::JsonOrTicket(_) = self.answer {
+        if let ResponseForm::JsonOrTicket(_) = self.answer {
             let about = "The claim is waiting.";
             add("202", about, document(json_of::<TicketBody>(schemas)));
         }

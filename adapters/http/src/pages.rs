@@ -18,20 +18,20 @@ const KEPT: usize = 64;
 const FRESH: Duration = Duration::from_secs(1);
 
 /// The client and the zone. Other clients may see other locks.
-pub(crate) type Whose = (Identity, ZoneId);
+pub(crate) type ViewerKey = (Identity, ZoneId);
 
 #[derive(Default)]
-pub(crate) struct Pages(Mutex<VecDeque<Shared>>);
+pub(crate) struct Pages(Mutex<VecDeque<SharedPage>>);
 
-struct Shared {
-    of: Whose,
+struct SharedPage {
+    of: ViewerKey,
     from: EventQuery,
-    page: Arc<OnceCell<Page>>,
+    page: Arc<OnceCell<EventText>>,
 }
 
 /// Events as text, and the position after them.
 #[derive(Clone)]
-pub(crate) struct Page {
+pub(crate) struct EventText {
     pub(crate) text: Bytes,
     pub(crate) upto: EventId,
     pub(crate) told: HostTime,
@@ -42,18 +42,18 @@ impl Pages {
     /// none if that failed; then each of the others sends its own.
     pub(crate) async fn next(
         &self,
-        of: &Whose,
+        of: &ViewerKey,
         from: &EventQuery,
-        ask: impl Future<Output = Option<Page>>,
-    ) -> Option<Page> {
+        ask: impl Future<Output = Option<EventText>>,
+    ) -> Option<EventText> {
         let page = self.shared(of, from);
         let page = page.get_or_try_init(async || ask.await.ok_or(()));
         page.await.ok().cloned()
     }
 
-    fn shared(&self, of: &Whose, from: &EventQuery) -> Arc<OnceCell<Page>> {
+    fn shared(&self, of: &ViewerKey, from: &EventQuery) -> Arc<OnceCell<EventText>> {
         let mut all = lock(&self.0);
-        let is_it = |known: &&Shared| known.of == *of && known.from == *from;
+        let is_it = |known: &&SharedPage| known.of == *of && known.from == *from;
         let known = all.iter().rev().find(is_it);
         if let Some(known) = known.filter(|known| known.is_worth_reading()) {
             return Arc::clone(&known.page);
@@ -62,7 +62,7 @@ impl Pages {
         if all.len() == KEPT {
             all.pop_front();
         }
-        all.push_back(Shared {
+        all.push_back(SharedPage {
             of: of.clone(),
             from: from.clone(),
             page: Arc::clone(&page),
@@ -71,7 +71,7 @@ impl Pages {
     }
 }
 
-impl Shared {
+impl SharedPage {
     /// Whether listeners can still use this page: they wait for it, or it is new and leads to a
     /// later position.
     fn is_worth_reading(&self) -> bool {
@@ -88,9 +88,9 @@ mod tests {
     use tenure_core::ids::Slot;
     use tenure_core::query::Scope;
 
-    const LOCAL: Whose = client(Principal::Local, None);
+    const LOCAL: ViewerKey = client(Principal::Local, None);
 
-    const fn client(principal: Principal, on_behalf_of: Option<Box<str>>) -> Whose {
+    const fn client(principal: Principal, on_behalf_of: Option<Box<str>>) -> ViewerKey {
         let identity = Identity {
             principal,
             on_behalf_of,
@@ -109,9 +109,9 @@ mod tests {
         }
     }
 
-    fn told(ago: Duration) -> Page {
+    fn told(ago: Duration) -> EventText {
         let now = clock::now().as_nanos();
-        Page {
+        EventText {
             text: Bytes::new(),
             upto: EventId::end_of(Slot::new(99)),
             told: HostTime::from_nanos(now - u64::try_from(ago.as_nanos()).unwrap()),
@@ -119,7 +119,7 @@ mod tests {
     }
 
     /// Whether a listener that comes now gets the same page.
-    fn is_shared(pages: &Pages, from: &EventQuery, page: &Arc<OnceCell<Page>>) -> bool {
+    fn is_shared(pages: &Pages, from: &EventQuery, page: &Arc<OnceCell<EventText>>) -> bool {
         Arc::ptr_eq(&pages.shared(&LOCAL, from), page)
     }
 

@@ -3,7 +3,7 @@
 //! `params/rows.rs` has a row for each field: its type, how it is read, and its description. So a
 //! request lists only the names of its fields, by `requests!` beside its handler.
 
-use crate::fields::{Given, each};
+use crate::fields::{RawField, each};
 use crate::problem::Problem;
 use crate::request::single;
 use axum::http::HeaderMap;
@@ -38,14 +38,14 @@ pub(crate) type Set = Option<Result<(), Problem>>;
 pub(crate) type Label = Option<&'static str>;
 
 /// A list of fields, each of which a request may have once.
-pub(crate) trait Fields: Default {
+pub(crate) trait RequestFields: Default {
     const LIST: &'static [&'static str];
 
     /// Sets the field with this name.
-    fn set(&mut self, name: &str, label: Label, value: Given<'_>) -> Set;
+    fn set(&mut self, name: &str, label: Label, value: RawField<'_>) -> Set;
 }
 
-impl<F: Fields> Params for F {
+impl<F: RequestFields> Params for F {
     const NAMES: &'static [&'static str] = F::LIST;
 
     fn read(head: &Parts, body: &[u8]) -> Result<Box<Self>, Problem> {
@@ -54,7 +54,7 @@ impl<F: Fields> Params for F {
             if F::LIST.contains(&name)
                 && let Some(value) = single(&head.headers, header)?
             {
-                let value = Given::Text(value.into());
+                let value = RawField::Text(value.into());
                 fields.set(name, Some(header), value).transpose()?;
             }
         }
@@ -75,14 +75,14 @@ macro_rules! requests {
             $(pub(crate) $field: Option<$crate::params::rows::$field>,)*
         }
 
-        impl $crate::params::Fields for $request {
+        impl $crate::params::RequestFields for $request {
             const LIST: &'static [&'static str] = &[$($crate::params::rows::$field.name()),*];
 
             fn set(
                 &mut self,
                 name: &str,
                 label: $crate::params::Label,
-                value: $crate::fields::Given<'_>,
+                value: $crate::fields::RawField<'_>,
             ) -> $crate::params::Set {
                 $(if name == $crate::params::rows::$field.name() {
                     return Some($crate::params::rows::$field.put(&mut self.$field, label, value));
@@ -98,34 +98,34 @@ pub(crate) use requests;
 // The requests that several files read.
 requests! {
     /// A claim on pairs, or on several locks.
-    Claim {
+    ClaimParams {
         key_values, all, any, prefix, selector, condition, overlap, holder, ttl, expires, wait, mode, permits, capacity,
         r#async, lock_delay, priority, tolerates, public_key, session, seq, done_through, reentrant
     }
     Events { lock, prefix, selector, since, limit, wait, stale }
     EventStream { lock, prefix, selector, since, heartbeat }
     /// A change that is fully described by its address.
-    Change { by }
+    ChangeParams { by }
     Inspect { stale }
 }
 
 /// No fields.
-impl Fields for () {
+impl RequestFields for () {
     const LIST: &'static [&'static str] = &[];
 
-    fn set(&mut self, _: &str, _: Label, _: Given<'_>) -> Set {
+    fn set(&mut self, _: &str, _: Label, _: RawField<'_>) -> Set {
         None
     }
 }
 
 /// A claim on the lock in the address: all fields but those that name locks.
 #[derive(Default)]
-pub(crate) struct ClaimOnOne(pub(crate) Box<Claim>);
+pub(crate) struct ClaimOnOne(pub(crate) Box<ClaimParams>);
 
-impl Fields for ClaimOnOne {
-    const LIST: &'static [&'static str] = Claim::LIST.split_at(6).1;
+impl RequestFields for ClaimOnOne {
+    const LIST: &'static [&'static str] = ClaimParams::LIST.split_at(6).1;
 
-    fn set(&mut self, name: &str, label: Label, value: Given<'_>) -> Set {
+    fn set(&mut self, name: &str, label: Label, value: RawField<'_>) -> Set {
         let is_known = Self::LIST.contains(&name);
         is_known.then(|| self.0.set(name, label, value)).flatten()
     }
@@ -172,5 +172,5 @@ fn is_stream_wanted(headers: &HeaderMap) -> bool {
 
 /// Reads the position in the header `label`, which has the form of the field `since`.
 pub(crate) fn read_since(label: &'static str, text: &str) -> Result<rows::since, Problem> {
-    rows::since.read(label, Given::Text(text.into()))
+    rows::since.read(label, RawField::Text(text.into()))
 }

@@ -46,7 +46,7 @@ documents! {
         keys: Vec<&'a Jwk> = notaries.iter().map(|signer| &signer.jwk).collect(),
     }
 
-    struct Head<'a> of(kid: &'a str) {
+    struct JwtHeader<'a> of(kid: &'a str) {
         alg: &'static str = "EdDSA",
         typ: &'static str = "JWT",
         kid: &'a str,
@@ -95,7 +95,7 @@ impl ReceiptSigner {
     pub(crate) fn new(key: PrivateKey) -> Self {
         let mut jwk = Jwk::of(&key.public());
         let kid = jwk.thumbprint();
-        let head = part(&Head::of(&kid));
+        let head = part(&JwtHeader::of(&kid));
         jwk.kid = Some(kid);
         Self { key, jwk, head }
     }

@@ -21,8 +21,8 @@ use crate::handlers::tickets::{self, CancelledBody, PlaceBody, TicketsBody};
 use crate::handlers::users::{self, MeBody, NewKeyBody, UsersBody};
 use crate::handlers::verbs::{self, PassedBody, ResizedBody, TransferredBody, VerifiedBody};
 use crate::handlers::zones;
-use crate::operation::Answer::{Json, JsonOrEvents, JsonOrTicket, Text};
-use crate::operation::{Operation, json_of, operations};
+use crate::operation::ResponseForm::{Json, JsonOrEvents, JsonOrTicket, Text};
+use crate::operation::{ApiOperation, json_of, operations};
 use crate::problem::Problem;
 use crate::receipt::KeySet;
 use axum::http::Method;
@@ -257,7 +257,7 @@ operations! {
 pub(crate) fn find<'a>(
     method: &Method,
     path: &'a str,
-) -> Result<Option<(&'static Operation, &'a str)>, Problem> {
+) -> Result<Option<(&'static ApiOperation, &'a str)>, Problem> {
     let method = match method {
         &Method::HEAD => "GET",
         method => method.as_str(),

@@ -4,7 +4,7 @@ use crate::connection::{HEAD_PATIENCE, connection, protocols};
 use crate::context::{AppState, WAIT_MARGIN};
 use crate::gateway::Gateway;
 use crate::keyring::Keyrings;
-use crate::metrics::Metrics;
+use crate::metrics::HttpMetrics;
 use crate::pages::Pages;
 use crate::pulse::{HANGS_AFTER, Pulse};
 use crate::router::{full, router, waiting};
@@ -112,7 +112,7 @@ pub async fn serve(listener: Listener, served: Served) -> Result<(), ServeError>
         dialer: served.dialer,
         keyring: served.keyring,
         given: served.given,
-        metrics: Arc::new(Metrics::new(served.registry)),
+        metrics: Arc::new(HttpMetrics::new(served.registry)),
         survey: Survey::default(),
         pages: Pages::default(),
         wait_margin: WAIT_MARGIN,

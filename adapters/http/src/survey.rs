@@ -8,9 +8,9 @@ use tenure_rt::{clock, spawn};
 
 /// The latest round of questions. One runs at a time, and all clients share its result.
 #[derive(Default)]
-pub(crate) struct Survey(Arc<Mutex<Option<Round>>>);
+pub(crate) struct Survey(Arc<Mutex<Option<CachedSurvey>>>);
 
-struct Round {
+struct CachedSurvey {
     began: HostTime,
     heard: Arc<RawValue>,
 }
@@ -30,7 +30,7 @@ impl Survey {
             let mut last = last.lock().await;
             let round = match last.take() {
                 Some(round) if round.began >= asked => round,
-                _ => Round {
+                _ => CachedSurvey {
                     began: clock::now(),
                     heard: ask.await.into(),
                 },

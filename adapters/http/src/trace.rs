@@ -1,7 +1,7 @@
 //! Request IDs. The ID comes from the client (W3C Trace Context) or is drawn here. It is in the
 //! answer, and in the logs of all servers that handle the request.
 
-use crate::metrics::Metrics;
+use crate::metrics::HttpMetrics;
 use crate::problem::Document;
 use axum::extract::{Request, State};
 use axum::http::header::HeaderName;
@@ -20,13 +20,13 @@ const REQUEST_ID: HeaderName = HeaderName::from_static("request-id");
 
 /// Gives a request its ID, and counts and logs its result.
 pub(crate) async fn follow(
-    State(metrics): State<Arc<Metrics>>,
+    State(metrics): State<Arc<HttpMetrics>>,
     mut request: Request,
     next: Next,
 ) -> Response {
     let trace = given(request.headers()).unwrap_or_else(drawn);
     request.extensions_mut().insert(trace);
-    let mut asked = Asked {
+    let mut asked = TracedRequest {
         trace,
         method: request.method().clone(),
         uri: request.uri().clone(),
@@ -62,7 +62,7 @@ fn drawn() -> TraceId {
 
 /// A request, until it is answered or its client disconnects. It does not include the query, which
 /// may contain tokens.
-struct Asked {
+struct TracedRequest {
     trace: TraceId,
     method: Method,
     uri: Uri,
@@ -70,7 +70,7 @@ struct Asked {
     answered: Option<StatusCode>,
 }
 
-impl Asked {
+impl TracedRequest {
     /// Logs a failure whose cause is this server and not the client.
     fn failed(&self, code: Code, failures: &Seldom) {
         let (request, code) = (self.trace, code.name);
@@ -84,7 +84,7 @@ impl Asked {
     }
 }
 
-impl Drop for Asked {
+impl Drop for TracedRequest {
     fn drop(&mut self) {
         let (request, method, path) = (self.trace, &self.method, self.uri.path());
         let took_ms = clock::now().since(self.since).as_secs_f64() * 1e3;

@@ -22,19 +22,19 @@ use sha2::{Digest as _, Sha256};
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-struct File {
+struct Asset {
     name: &'static str,
     text: &'static str,
 }
 
 macro_rules! files {
     ($($name:literal)*) => {
-        &[$(File { name: $name, text: include_str!(concat!("../ui/", $name)) }),*]
+        &[$(Asset { name: $name, text: include_str!(concat!("../ui/", $name)) }),*]
     };
 }
 
 /// The first file is the page itself.
-const FILES: &[File] = files![
+const FILES: &[Asset] = files![
     "index.html"
     "app.js"
     "ask.js"
@@ -80,7 +80,7 @@ pub(crate) async fn file(request: Request) -> Answered {
     }
 }
 
-fn answer(file: &File, request: Request) -> Answered {
+fn answer(file: &Asset, request: Request) -> Answered {
     let (head, _) = parts(request)?;
     let tag = file.tag();
     // Browsers check each file every time, so that they never mix the page of an older server with
@@ -105,7 +105,7 @@ fn answer(file: &File, request: Request) -> Answered {
     Ok(answer)
 }
 
-impl File {
+impl Asset {
     fn kind(&self) -> &'static str {
         match self.name.rsplit('.').next() {
             Some("html") => "text/html; charset=utf-8",

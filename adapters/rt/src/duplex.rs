@@ -13,10 +13,10 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker, ready};
 
 /// The state that both ends share.
-struct Shared {
+struct DuplexState {
     stream: Stream,
     output: BytesMut,
-    limits: Limits,
+    limits: OutputLimits,
     /// Wakes the reading task when it must also write, or end.
     task: Waker,
     /// Why the connection is broken, if it is.
@@ -25,14 +25,14 @@ struct Shared {
 
 /// The writing end. Each writer has a clone.
 #[derive(Clone)]
-pub struct WriteEnd(Arc<Mutex<Shared>>);
+pub struct WriteEnd(Arc<Mutex<DuplexState>>);
 
 /// The reading end. If it is dropped, the connection ends for the writers too.
-pub struct ReadEnd(Arc<Mutex<Shared>>);
+pub struct ReadEnd(Arc<Mutex<DuplexState>>);
 
 /// Limits for bytes that the kernel has not accepted yet.
 #[derive(Clone, Copy, Debug)]
-pub struct Limits {
+pub struct OutputLimits {
     /// With more bytes than this, nothing can be added.
     pub output_bytes_max: usize,
     /// With more bytes than this, nothing is read from the other side until it reads its answers.
@@ -42,8 +42,8 @@ pub struct Limits {
 }
 
 /// Splits a connection into its two ends.
-pub fn split(stream: Stream, limits: Limits) -> (WriteEnd, ReadEnd) {
-    let shared = Arc::new(Mutex::new(Shared {
+pub fn split(stream: Stream, limits: OutputLimits) -> (WriteEnd, ReadEnd) {
+    let shared = Arc::new(Mutex::new(DuplexState {
         stream,
         output: BytesMut::new(),
         limits,
@@ -110,7 +110,7 @@ impl Drop for ReadEnd {
     }
 }
 
-impl Shared {
+impl DuplexState {
     fn poll_write(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         let written = self.stream.poll_write_all(context, &mut self.output);
         if let Poll::Ready(Err(error)) = &written {

@@ -21,9 +21,9 @@ impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executo
 }
 
 /// A sleep of hyper.
-struct Sleep(Pin<Box<dyn Future<Output = ()> + Send + Sync>>);
+struct HyperSleep(Pin<Box<dyn Future<Output = ()> + Send + Sync>>);
 
-impl Future for Sleep {
+impl Future for HyperSleep {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
@@ -31,11 +31,11 @@ impl Future for Sleep {
     }
 }
 
-impl hyper::rt::Sleep for Sleep {}
+impl hyper::rt::Sleep for HyperSleep {}
 
 impl hyper::rt::Timer for Timer {
     fn sleep(&self, delay: Duration) -> Pin<Box<dyn hyper::rt::Sleep>> {
-        Box::pin(Sleep(Box::pin(tokio::time::sleep(delay))))
+        Box::pin(HyperSleep(Box::pin(tokio::time::sleep(delay))))
     }
 
     fn sleep_until(&self, deadline: Instant) -> Pin<Box<dyn hyper::rt::Sleep>> {

@@ -1,7 +1,7 @@
 //! TCP connections. No other module uses a socket of the runtime.
 
 use crate::clock;
-use crate::tls::{Acceptor, AuthorityId, Connector, PeerIdentity, Session, User, speaks_no_tls};
+use crate::tls::{Acceptor, AuthorityId, Connector, PeerIdentity, TlsStream, User, speaks_no_tls};
 use bytes::{Buf, BytesMut};
 use std::future::poll_fn;
 use std::io;
@@ -63,7 +63,7 @@ impl Incoming {
         let Some(tls) = self.tls else {
             return Ok(Stream::plain(self.inner));
         };
-        let handshake = Box::pin(Session::accept(self.inner, &tls));
+        let handshake = Box::pin(TlsStream::accept(self.inner, &tls));
         handshake.await.map(Stream::tls)
     }
 }
@@ -219,7 +219,7 @@ impl Dialer {
         if let Some(tls) = self.tls.as_ref().filter(|_| !is_plain) {
             let socket = connect_socket(address).await?;
             // This is boxed, so that connections without TLS need no space for a handshake.
-            match Box::pin(Session::connect(socket, tls)).await {
+            match Box::pin(TlsStream::connect(socket, tls)).await {
                 Err(error) if on_loopback == Some(OnLoopback::Either) && speaks_no_tls(&error) => {}
                 greeted => return greeted.map(Stream::tls),
             }
@@ -280,9 +280,9 @@ fn prepare(stream: &TcpStream) {
 }
 
 /// The transport below a connection.
-enum Wire {
+enum PlainOrTls {
     Plain(TcpStream),
-    Tls(Box<Session>),
+    Tls(Box<TlsStream>),
 }
 
 /// The operations that both kinds of transport have.
@@ -292,7 +292,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Transport for T {}
 
 /// A connection.
 pub struct Stream {
-    inner: Wire,
+    inner: PlainOrTls,
     /// The identity of the other end.
     caller: PeerIdentity,
     /// Whether bytes were written and not flushed. In the simulator a flush without any bytes sends
@@ -301,7 +301,7 @@ pub struct Stream {
 }
 
 impl Stream {
-    const fn new(inner: Wire, caller: PeerIdentity) -> Self {
+    const fn new(inner: PlainOrTls, caller: PeerIdentity) -> Self {
         Self {
             inner,
             caller,
@@ -310,17 +310,17 @@ impl Stream {
     }
 
     fn plain(socket: TcpStream) -> Self {
-        Self::new(Wire::Plain(socket), PeerIdentity::always(User::Local))
+        Self::new(PlainOrTls::Plain(socket), PeerIdentity::always(User::Local))
     }
 
-    fn tls((session, caller): (Session, PeerIdentity)) -> Self {
-        Self::new(Wire::Tls(Box::new(session)), caller)
+    fn tls((session, caller): (TlsStream, PeerIdentity)) -> Self {
+        Self::new(PlainOrTls::Tls(Box::new(session)), caller)
     }
 
     fn transport(&mut self) -> Pin<&mut dyn Transport> {
         Pin::new(match &mut self.inner {
-            Wire::Plain(socket) => socket as &mut dyn Transport,
-            Wire::Tls(session) => session,
+            PlainOrTls::Plain(socket) => socket as &mut dyn Transport,
+            PlainOrTls::Tls(session) => session,
         })
     }
 

@@ -16,8 +16,8 @@ async fn pair() -> (Stream, Stream) {
     (taken, dialed.expect("somebody listens"))
 }
 
-fn limits(output_bytes_max: usize) -> duplex::Limits {
-    duplex::Limits {
+fn limits(output_bytes_max: usize) -> duplex::OutputLimits {
+    duplex::OutputLimits {
         output_bytes_max,
         deaf_above_bytes: None,
     }
@@ -190,7 +190,7 @@ fn a_speaker_that_is_not_heard_is_stopped_at_its_limit() {
 fn who_does_not_listen_is_not_listened_to() {
     block_on(async {
         let (a, mut b) = pair().await;
-        let deaf = duplex::Limits {
+        let deaf = duplex::OutputLimits {
             output_bytes_max: 64 << 20,
             deaf_above_bytes: Some(1 << 20),
         };

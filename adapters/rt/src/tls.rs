@@ -17,9 +17,9 @@ pub use authority::{Authorities, AuthorityId, IssueError};
 pub use caller::{PeerIdentity, User};
 pub use enrolled::Enrolled;
 pub use given::{Given, GivenError};
-pub(crate) use session::Session;
+pub(crate) use session::TlsStream;
 
-use authority::Renewed;
+use authority::RenewingCertificate;
 use caller::Judge;
 use rustls::client::{ResolvesClientCert, Resumption, WantsClientCert};
 use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
@@ -30,7 +30,7 @@ use rustls::{ClientConfig, ConfigBuilder, ServerConfig, SignatureScheme, version
 use std::fmt::{self, Debug, Formatter};
 use std::io;
 use std::sync::{Arc, LazyLock};
-use trust::{Believed, Clients, Role, Servers};
+use trust::{Believed, CertificateRole, Clients, ServerVerifier};
 
 /// The cryptographic algorithms.
 fn provider() -> &'static Arc<CryptoProvider> {
@@ -56,7 +56,7 @@ fn algorithms() -> &'static WebPkiSupportedAlgorithms {
 
 /// The certificate of this process, which is renewed before it expires.
 #[derive(Clone, Debug)]
-pub struct Identity(Arc<Renewed>);
+pub struct Identity(Arc<RenewingCertificate>);
 
 impl Identity {
     /// The identity of a server of the cluster. `hosts` are names and addresses that other clients
@@ -66,7 +66,7 @@ impl Identity {
     ///
     /// A name or an address is invalid.
     pub fn server(authorities: &Authorities, hosts: Vec<String>) -> Result<Self, IssueError> {
-        let renewed = Renewed::new(authorities.clone(), Role::Server, hosts);
+        let renewed = RenewingCertificate::new(authorities.clone(), CertificateRole::Server, hosts);
         renewed.map(|renewed| Self(Arc::new(renewed)))
     }
 
@@ -76,7 +76,8 @@ impl Identity {
     ///
     /// The library cannot create the certificate.
     pub fn root(authorities: &Authorities) -> Result<Self, IssueError> {
-        let renewed = Renewed::new(authorities.clone(), Role::Root, Vec::new());
+        let renewed =
+            RenewingCertificate::new(authorities.clone(), CertificateRole::Root, Vec::new());
         renewed.map(|renewed| Self(Arc::new(renewed)))
     }
 }
@@ -91,7 +92,7 @@ struct Certificates {
 
 impl ResolvesServerCert for Certificates {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        let is_ours = hello.server_name() == Some(Role::Server.host());
+        let is_ours = hello.server_name() == Some(CertificateRole::Server.host());
         let given = self.given.pair().filter(|_| !is_ours);
         Some(given.unwrap_or_else(|| self.own.0.now()))
     }
@@ -225,7 +226,7 @@ impl Connector {
     #[must_use]
     pub fn to_cluster(&self, authority: AuthorityId) -> Self {
         let mut config = ClientConfig::clone(&self.config);
-        let servers = Arc::new(Servers(Believed::Named(authority)));
+        let servers = Arc::new(ServerVerifier(Believed::Named(authority)));
         // This is rustls's name for a custom verifier.
         config.dangerous().set_certificate_verifier(servers);
         Self::of(config)
@@ -236,7 +237,7 @@ impl Connector {
             .with_protocol_versions(&[&version::TLS13])
             .expect("the algorithms are those of TLS 1.3")
             .dangerous() // rustls's name for a custom verifier
-            .with_custom_certificate_verifier(Arc::new(Servers(believed)))
+            .with_custom_certificate_verifier(Arc::new(ServerVerifier(believed)))
     }
 
     fn of(mut config: ClientConfig) -> Self {

@@ -5,7 +5,7 @@ use crate::error::Error;
 use crate::service::LockService;
 use crate::views::{Held, Holder, Lock, Verdict};
 use bytes::Bytes;
-use state::{Ended, State, release};
+use state::{AnswerSender, InProcessState, release};
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -35,13 +35,13 @@ const ZONE: ZoneId = ZoneId::new(0);
 /// share the same locks. Fences begin at 1.
 #[derive(Clone, Debug)]
 pub struct Memory {
-    shared: Arc<Shared>,
+    shared: Arc<SharedMachine>,
     key: Option<PrivateKey>,
 }
 
 #[derive(Debug)]
-struct Shared {
-    state: Mutex<State>,
+struct SharedMachine {
+    state: Mutex<InProcessState>,
     /// Counts the applied commands, to wake tasks that watch a lock.
     applied: watch::Sender<u64>,
 }
@@ -55,8 +55,8 @@ impl Default for Memory {
 impl Memory {
     /// Starts without locks, at time zero.
     pub fn new() -> Self {
-        let shared = Shared {
-            state: Mutex::new(State::new()),
+        let shared = SharedMachine {
+            state: Mutex::new(InProcessState::new()),
             applied: watch::Sender::new(0),
         };
         Self {
@@ -79,7 +79,7 @@ impl Memory {
         self.tell();
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, InProcessState> {
         // The state is consistent after every step, so a panic of one caller does not harm the
         // others.
         tenure_rt::lock(&self.shared.state)
@@ -90,7 +90,7 @@ impl Memory {
         self.shared.applied.send_modify(|count| *count += 1);
     }
 
-    fn decide(&self, operation: Operation, ended: Option<Ended>) -> Result<Answer, Error> {
+    fn decide(&self, operation: Operation, ended: Option<AnswerSender>) -> Result<Answer, Error> {
         let decided = self.state().decide(operation, ended);
         self.tell();
         decided.map_err(|what| Error::Invalid(what.to_owned()))
@@ -133,7 +133,7 @@ impl LockService for Memory {
         let (ended, end) = oneshot::channel();
         let mut answer = self.decide(Operation::Acquire(acquire), Some(ended))?;
         if let Answer::Queued { ticket, .. } = answer {
-            let mut waiting = Waiting {
+            let mut waiting = TicketGuard {
                 memory: self,
                 ticket,
                 end,
@@ -196,13 +196,13 @@ impl LockService for Memory {
 }
 
 /// A waiting claim. Dropping it leaves the queue.
-struct Waiting<'a> {
+struct TicketGuard<'a> {
     memory: &'a Memory,
     ticket: TicketId,
     end: oneshot::Receiver<Answer>,
 }
 
-impl Drop for Waiting<'_> {
+impl Drop for TicketGuard<'_> {
     fn drop(&mut self) {
         let ticket = self.ticket;
         let operation = match self.end.try_recv() {

@@ -68,7 +68,7 @@ pub async fn found(
 ) -> Result<Founders, FoundingError> {
     // The record must be durable before the first message.
     keep(founding.record())?;
-    let shared = Arc::new(Shared {
+    let shared = Arc::new(FoundingState {
         founding: Mutex::new(founding),
         heard: Mutex::default(),
         dialer,
@@ -82,7 +82,7 @@ pub async fn found(
 
 /// The results of asking all other servers once. Servers that did not answer are missing.
 #[derive(Default)]
-struct Round {
+struct FoundingPoll {
     answers: BTreeMap<NodeId, BootstrapMessage>,
     /// Servers at a member's address that refuse this one, with the reason.
     refusals: BTreeMap<NodeId, String>,
@@ -106,7 +106,7 @@ const fn is_final(refusal: &HelloRefusal) -> bool {
     }
 }
 
-struct Shared {
+struct FoundingState {
     founding: Mutex<Bootstrap>,
     /// The state of each member when it last asked this server.
     heard: Mutex<BTreeMap<NodeId, (Incarnation, Stage)>>,
@@ -115,7 +115,7 @@ struct Shared {
     news: Notify,
 }
 
-impl Shared {
+impl FoundingState {
     /// Asks all members, round by round, until all agree.
     async fn seek(
         &self,
@@ -129,7 +129,7 @@ impl Shared {
         };
         let mut backoff = BACKOFF_MIN;
         loop {
-            let Round { answers, refusals } = self.ask_all().await?;
+            let FoundingPoll { answers, refusals } = self.ask_all().await?;
             let step = lock(&self.founding).judge(&answers);
             match step {
                 Step::Keep(record) => {
@@ -153,7 +153,7 @@ impl Shared {
     }
 
     /// Asks every other member once.
-    async fn ask_all(&self) -> Result<Round, FoundingError> {
+    async fn ask_all(&self) -> Result<FoundingPoll, FoundingError> {
         let founding = lock(&self.founding).clone();
         let config = founding.config();
         let ask = |peer| {
@@ -164,7 +164,7 @@ impl Shared {
             (peer, address, spawn(asking))
         };
         let asked: Vec<_> = config.peers().map(ask).collect();
-        let mut round = Round::default();
+        let mut round = FoundingPoll::default();
         for (node, address, asking) in asked {
             match asking.await {
                 Ok(Ok(word)) => {

@@ -18,7 +18,7 @@ use tenure_core::replica::message::Message;
 use tenure_core::wire::peer::{self, Body, Header, Hello, HelloRefusal, PeerHandshake};
 use tenure_host::metrics::Refusal;
 use tenure_host::{NodeSender, Peers, Published};
-use tenure_rt::duplex::{self, Limits, ReadEnd, WriteEnd};
+use tenure_rt::duplex::{self, OutputLimits, ReadEnd, WriteEnd};
 use tenure_rt::net::{Dialer, Incoming, Listener, Stream};
 use tenure_rt::tls::{PeerIdentity, User};
 use tenure_rt::{clock, lock, select, spawn};
@@ -27,10 +27,10 @@ mod contacts;
 mod refusals;
 
 pub use contacts::Contacts;
-use refusals::Refusals;
+use refusals::HelloRefusalLog;
 
 /// Limits for data that the network has not accepted. More data is dropped, as a network would do.
-const LIMITS: Limits = Limits {
+const LIMITS: OutputLimits = OutputLimits {
     output_bytes_max: 8 << 20,
     deaf_above_bytes: None,
 };
@@ -45,18 +45,18 @@ const UNPROVED_PAUSE: Duration = Duration::from_millis(500);
 
 /// The connections to all peers, as the node uses them.
 pub struct Mesh {
-    shared: Arc<Shared>,
+    shared: Arc<MeshState>,
     /// Peers with messages that have not been flushed.
     touched: Vec<NodeId>,
 }
 
-struct Shared {
+struct MeshState {
     contacts: Mutex<Contacts>,
     admission: Mutex<Admission>,
-    links: Mutex<BTreeMap<NodeId, Link>>,
+    links: Mutex<BTreeMap<NodeId, PeerLink>>,
     /// Peers to which a task keeps a connection.
     dialed: Mutex<BTreeSet<NodeId>>,
-    refusals: Mutex<Refusals>,
+    refusals: Mutex<HelloRefusalLog>,
     dialer: Dialer,
     sender: NodeSender,
     published: Published,
@@ -111,7 +111,7 @@ impl Admission {
 }
 
 /// An open connection to a peer.
-struct Link {
+struct PeerLink {
     /// The number of this connection to the peer. Only the latest one counts.
     generation: u64,
     /// The header of every frame on this connection. It repeats what this server's hello said.
@@ -142,7 +142,7 @@ impl Mesh {
         listener: Listener,
         sender: NodeSender,
     ) -> Self {
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(MeshState {
             contacts: Mutex::new(contacts),
             admission: Mutex::new(Admission {
                 kept: handshake.incarnations(),
@@ -173,7 +173,7 @@ impl Mesh {
 
 /// Tells the connections at which addresses members were found.
 #[derive(Clone)]
-pub struct Finder(Arc<Shared>);
+pub struct Finder(Arc<MeshState>);
 
 impl Finder {
     /// A member may listen for peers at `address`. The address need not be right, because the
@@ -207,7 +207,7 @@ impl Peers for Mesh {
     }
 }
 
-impl Shared {
+impl MeshState {
     /// The admission rules, with the current configuration.
     fn admission(&self) -> MutexGuard<'_, Admission> {
         let mut admission = lock(&self.admission);
@@ -482,7 +482,7 @@ impl Shared {
     fn link_up(&self, peer: NodeId, header: Header, speaker: WriteEnd) -> u64 {
         let mut links = lock(&self.links);
         let generation = links.get(&peer).map_or(1, |link| link.generation + 1);
-        let link = Link {
+        let link = PeerLink {
             generation,
             header,
             speaker,

@@ -16,7 +16,7 @@ use tenure_core::wire::client::{Asked, ServerConnection, StreamError};
 use tenure_host::metrics::Refusal;
 use tenure_host::{NodeSender, Published, Replies};
 use tenure_rt::connection_limit::ConnectionLimit;
-use tenure_rt::duplex::{self, Limits, ReadEnd, WriteEnd};
+use tenure_rt::duplex::{self, OutputLimits, ReadEnd, WriteEnd};
 use tenure_rt::net::{Incoming, Listener};
 use tenure_rt::sync::watch;
 use tenure_rt::tls::{PeerIdentity, User};
@@ -25,7 +25,7 @@ use tenure_rt::{clock, lock, select, spawn};
 /// Limits for answers that a client has not read. Above `deaf_above_bytes` the server reads no more
 /// requests until the client reads. A client that reaches `output_bytes_max` has thousands of open
 /// requests and reads nothing, so its connection is closed.
-const LIMITS: Limits = Limits {
+const LIMITS: OutputLimits = OutputLimits {
     output_bytes_max: 32 << 20,
     deaf_above_bytes: Some(1 << 20),
 };
@@ -68,15 +68,17 @@ pub(crate) async fn serve_patiently(
         drop(spawn(async move {
             match connection(incoming, from.ip(), (config, sender), patience).await {
                 Ok(()) => {}
-                Err(Ended::Stream(error)) => {
+                Err(CloseReason::Stream(error)) => {
                     refused.count(Refusal::ClientGarbage);
                     tracing::warn!(%from, "closing the connection of a client: {error}");
                 }
-                Err(Ended::Io(error)) => tracing::debug!(%from, %error, "a client disconnected"),
-                Err(error @ Ended::Unproved) => {
+                Err(CloseReason::Io(error)) => {
+                    tracing::debug!(%from, %error, "a client disconnected")
+                }
+                Err(error @ CloseReason::Unproved) => {
                     tracing::debug!(%from, "closing the connection of a client: {error}")
                 }
-                Err(Ended::Stopped(_)) => {}
+                Err(CloseReason::Stopped(_)) => {}
             }
             drop(place);
         }));
@@ -98,7 +100,7 @@ pub async fn turn_away(listener: &Listener, mut waits: watch::Receiver<String>) 
 
 /// Why the server closed a connection.
 #[derive(Debug, thiserror::Error)]
-enum Ended {
+enum CloseReason {
     #[error("it did not authenticate")]
     Unproved,
     #[error(transparent)]
@@ -111,13 +113,13 @@ enum Ended {
 
 /// The state of a connection that the reading task and the node's replies share.
 #[derive(Clone)]
-struct Shared {
+struct NativeConnection {
     edge: Arc<Mutex<ServerConnection>>,
     config: Published,
     speaker: WriteEnd,
 }
 
-impl Shared {
+impl NativeConnection {
     fn reply(&self, request: u64, reply: &Reply) {
         let mut edge = lock(&self.edge);
         let answer = |out: &mut BytesMut| {
@@ -129,7 +131,7 @@ impl Shared {
     }
 }
 
-impl Replies for Shared {
+impl Replies for NativeConnection {
     fn deliver(&mut self, request: u64, reply: Reply) {
         self.reply(request, &reply);
     }
@@ -144,7 +146,7 @@ async fn connection(
     from: IpAddr,
     (config, sender): (Published, NodeSender),
     patience: Duration,
-) -> Result<(), Ended> {
+) -> Result<(), CloseReason> {
     let stream = incoming.greet().await?;
     let caller = stream.caller().clone();
     let user = caller.user();
@@ -158,7 +160,7 @@ async fn connection(
     let edge = ServerConnection::new(principal, &config.now(), &mut hello);
     speaker.say(|out| out.extend_from_slice(&hello));
     speaker.flush();
-    let shared = Shared {
+    let shared = NativeConnection {
         edge: Arc::new(Mutex::new(edge)),
         config,
         speaker,
@@ -166,7 +168,7 @@ async fn connection(
     let conn = sender.open(Box::new(shared.clone())).await?;
     let ended = read((&shared, &caller), &mut hearer, (from, &conn), patience).await;
     conn.close().await;
-    if matches!(ended, Err(Ended::Stream(_))) {
+    if matches!(ended, Err(CloseReason::Stream(_))) {
         let drained = clock::timeout(LAST_WORD_PATIENCE, drain(&mut hearer));
         if drained.await.is_none() {
             tracing::debug!("a client that sent invalid data did not close its connection");
@@ -177,11 +179,11 @@ async fn connection(
 
 /// Passes the client's requests to the node until the client disconnects.
 async fn read(
-    (shared, caller): (&Shared, &PeerIdentity),
+    (shared, caller): (&NativeConnection, &PeerIdentity),
     hearer: &mut ReadEnd,
     (from, conn): (IpAddr, &tenure_host::Conn),
     patience: Duration,
-) -> Result<(), Ended> {
+) -> Result<(), CloseReason> {
     let mut input = BytesMut::new();
     let mut asked: Vec<Asked> = Vec::new();
     // When the client must have authenticated, if it has not done so yet.
@@ -200,7 +202,7 @@ async fn read(
         let count = select! { biased;
             () = clock::sleep_until(deadline.unwrap_or(HostTime::MAX)), if is_anonymous => {
                 if lock(&shared.edge).is_anonymous() {
-                    return Err(Ended::Unproved);
+                    return Err(CloseReason::Unproved);
                 }
                 continue; // the node has accepted its API key meanwhile
             }
@@ -209,7 +211,7 @@ async fn read(
                 edge.prove(caller.user().principal());
                 // Otherwise its waiting requests could still get locks.
                 if edge.is_anonymous() {
-                    return Err(Ended::Unproved);
+                    return Err(CloseReason::Unproved);
                 }
                 continue;
             }

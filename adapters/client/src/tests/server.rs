@@ -12,11 +12,11 @@ use tenure_core::node::output::{Output, Reply};
 use tenure_core::node::{Node, Secrets};
 use tenure_core::replica::record::Recovered;
 use tenure_core::wire::client::ServerConnection;
-use tenure_rt::duplex::{self, Limits, ReadEnd, WriteEnd};
+use tenure_rt::duplex::{self, OutputLimits, ReadEnd, WriteEnd};
 use tenure_rt::net::Listener;
 use tenure_rt::{clock, spawn};
 
-const LIMITS: Limits = Limits {
+const LIMITS: OutputLimits = OutputLimits {
     output_bytes_max: 32 << 20,
     deaf_above_bytes: None,
 };

@@ -1,7 +1,7 @@
 //! No lock stays held without a holder.
 
 use super::*;
-use crate::refusals::Refusals;
+use crate::refusals::ConnectPatience;
 use crate::{Acquire, Fence, Parts, Proof};
 use tenure_core::client::Want;
 
@@ -174,7 +174,7 @@ fn refused_connections_end_no_call_of_a_client_that_had_an_answer() {
     let refused = std::io::Error::from(std::io::ErrorKind::ConnectionRefused);
     let late = std::io::Error::from(std::io::ErrorKind::TimedOut);
     let (patience, begun) = (Duration::from_secs(1), clock::now());
-    let mut refusals = Refusals::new(Some(patience), 2, begun);
+    let mut refusals = ConnectPatience::new(Some(patience), 2, begun);
     let over = begun.plus(patience);
     assert!(!refusals.add(&refused, begun));
     assert!(!refusals.add(&refused, begun), "one may be starting");

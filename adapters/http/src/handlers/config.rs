@@ -24,7 +24,7 @@ use tenure_core::values::Address;
 use tenure_rt::clock::millis;
 
 requests! {
-    Policy { members_min, leader_location, rights, by }
+    PolicyParams { members_min, leader_location, rights, by }
 }
 
 documents! {
@@ -335,7 +335,7 @@ fn open_member(shared: &Shared) -> Option<&Member> {
 }
 
 /// Changes the settings for the whole cluster.
-pub(crate) async fn change_policy(context: Context, fields: Box<Policy>) -> Answered {
+pub(crate) async fn change_policy(context: Context, fields: Box<PolicyParams>) -> Answered {
     let (members_min, location) = (fields.members_min, fields.leader_location);
     if let Some(enforcement) = fields.rights {
         is_alone("rights", &[members_min.is_some(), location.is_some()])?;

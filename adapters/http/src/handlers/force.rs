@@ -14,9 +14,9 @@ use tenure_core::node::output::Reply;
 use tenure_core::values::Span;
 
 requests! {
-    Force { fence, reason, by, hard }
-    Revoke { fence, reason, by, after }
-    Kill { reason, by, hard }
+    ForceParams { fence, reason, by, hard }
+    RevokeParams { fence, reason, by, after }
+    KillParams { reason, by, hard }
 }
 
 documents! {
@@ -51,14 +51,14 @@ documents! {
 }
 
 /// Asks a holder for its lock, and gives it time to finish.
-pub(crate) async fn revoke(context: Context, fields: Box<Revoke>) -> Answered {
+pub(crate) async fn revoke(context: Context, fields: Box<RevokeParams>) -> Answered {
     let after_ms = fields.after.map_or(0, Span::ms);
     let cause = (fields.by, fields.reason);
     take(context, fields.fence, Some(after_ms), cause).await
 }
 
 /// Takes a lock from its holder at once.
-pub(crate) async fn force_unlock(context: Context, fields: Box<Force>) -> Answered {
+pub(crate) async fn force_unlock(context: Context, fields: Box<ForceParams>) -> Answered {
     is_hard(fields.hard)?;
     let cause = (fields.by, fields.reason);
     take(context, fields.fence, None, cause).await
@@ -102,7 +102,7 @@ async fn others_of(context: &Context, key: &Key, fence: Fence) -> Result<Vec<Key
 }
 
 /// Ends another client's session at once.
-pub(crate) async fn kill(context: Context, fields: Box<Kill>) -> Answered {
+pub(crate) async fn kill(context: Context, fields: Box<KillParams>) -> Answered {
     is_hard(fields.hard)?;
     let ask = Ask::Kill(command::Kill {
         session: context.session()?,

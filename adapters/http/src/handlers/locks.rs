@@ -8,7 +8,7 @@ use crate::connected;
 use crate::context::{Context, PAGE_DEFAULT, respond, unexpected};
 use crate::cursor::LastLock;
 use crate::document::{labelled, ok};
-use crate::params::{Claim, ClaimOnOne, Inspect, Lives, requests};
+use crate::params::{ClaimOnOne, ClaimParams, Inspect, Lives, requests};
 use crate::problem::{Answered, Problem, refuse_if};
 use bytes::Bytes;
 use tenure_core::machine::answer::Answer;
@@ -22,9 +22,9 @@ use tenure_core::values::Span;
 
 requests! {
     /// A renewal or a conversion.
-    Renew { token, signature, session, seq, done_through, ttl, mode, permits, capacity, all, wait }
-    Release { token, signature, session, seq, done_through, all_entries }
-    Locks { prefix, selector, condition, tolerates, sort, limit, cursor, stale }
+    RenewParams { token, signature, session, seq, done_through, ttl, mode, permits, capacity, all, wait }
+    ReleaseParams { token, signature, session, seq, done_through, all_entries }
+    LocksParams { prefix, selector, condition, tolerates, sort, limit, cursor, stale }
 }
 
 pub(crate) async fn acquire(context: Context, on_one: Box<ClaimOnOne>) -> Answered {
@@ -33,7 +33,7 @@ pub(crate) async fn acquire(context: Context, on_one: Box<ClaimOnOne>) -> Answer
     take(context, locks, claim).await
 }
 
-pub(crate) async fn acquire_many(context: Context, mut claim: Box<Claim>) -> Answered {
+pub(crate) async fn acquire_many(context: Context, mut claim: Box<ClaimParams>) -> Answered {
     any::check(&claim)?;
     let locks = if claim.any.is_some() && claim.all.is_none() {
         any::found(&context, &mut claim).await?
@@ -45,7 +45,7 @@ pub(crate) async fn acquire_many(context: Context, mut claim: Box<Claim>) -> Ans
 }
 
 /// Takes locks, or waits in their queues.
-async fn take(context: Context, locks: Parts, claim: Box<Claim>) -> Answered {
+async fn take(context: Context, locks: Parts, claim: Box<ClaimParams>) -> Answered {
     let (key, warnings) = (claim.public_key, claim.warnings());
     let numbered = (claim.session, claim.seq, claim.done_through);
     let client = match (context.caller(numbered).await?, &key) {
@@ -80,7 +80,7 @@ async fn take(context: Context, locks: Parts, claim: Box<Claim>) -> Answered {
 }
 
 /// Renews a grant, or converts it if the request names a mode.
-pub(crate) async fn renew(context: Context, mut fields: Box<Renew>) -> Answered {
+pub(crate) async fn renew(context: Context, mut fields: Box<RenewParams>) -> Answered {
     let sharing = (fields.mode, fields.permits, fields.capacity);
     if fields.all.is_some() || sharing != (None, None, None) {
         let locks = converted(&context.key(), &mut fields)?;
@@ -112,7 +112,7 @@ fn lease_ms(lives: Lives) -> Result<u64, Problem> {
 }
 
 /// The locks of the grant of `key`, or some of them, with their new modes.
-fn converted(key: &Key, fields: &mut Renew) -> Result<Parts, Problem> {
+fn converted(key: &Key, fields: &mut RenewParams) -> Result<Parts, Problem> {
     let detail = "a request renews or converts: what is converted keeps what is left of its life";
     refuse_if(fields.ttl.is_some(), "ttl", detail)?;
     let all = fields.all.take();
@@ -125,7 +125,7 @@ fn converted(key: &Key, fields: &mut Renew) -> Result<Parts, Problem> {
 }
 
 /// Changes the modes in which a grant holds its locks. The request may wait.
-async fn convert(context: Context, locks: Parts, fields: Box<Renew>) -> Answered {
+async fn convert(context: Context, locks: Parts, fields: Box<RenewParams>) -> Answered {
     let numbered = (fields.session, fields.seq, fields.done_through);
     let client = context.caller(numbered).await?;
     let proof = context.proof(fields.token, fields.signature, fields.session)?;
@@ -145,7 +145,7 @@ async fn convert(context: Context, locks: Parts, fields: Box<Renew>) -> Answered
     }
 }
 
-pub(crate) async fn release(context: Context, fields: Box<Release>) -> Answered {
+pub(crate) async fn release(context: Context, fields: Box<ReleaseParams>) -> Answered {
     let ask = Ask::Release {
         proof: context.proof(fields.token, fields.signature, fields.session)?,
         all: fields.all_entries.unwrap_or_default(),
@@ -166,7 +166,7 @@ pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> Answered {
     }
 }
 
-pub(crate) async fn list(context: Context, fields: Box<Locks>) -> Answered {
+pub(crate) async fn list(context: Context, fields: Box<LocksParams>) -> Answered {
     let is_stale = fields.stale.unwrap_or_default();
     let prefix = fields.prefix.as_deref();
     let mut listing = Listing {

@@ -7,7 +7,7 @@ use crate::configure::{hash, marked};
 use crate::context::{Context, refused};
 use crate::document::{documents, ok};
 use crate::keys::to_hex;
-use crate::params::{self, ROLES, requests};
+use crate::params::{ChangeParams, ROLES, requests};
 use crate::problem::{Answered, Problem};
 use crate::secure::Secure;
 use sha2::{Digest as _, Sha256};
@@ -29,9 +29,9 @@ requests! {
     /// The addresses and the location of a member.
     Places { peer, client, http, location, by }
     ChangeRole { role, by }
-    Invite { role, approve, invite_ttl, by }
+    InviteParams { role, approve, invite_ttl, by }
     Uninvite { secret, secret_hash, by }
-    Join { secret, id, peer, client, http, location }
+    JoinParams { secret, id, peer, client, http, location }
 }
 
 /// The default duration of an invitation.
@@ -84,7 +84,7 @@ pub(crate) async fn replace(context: Context, fields: Box<NewMember>) -> Answere
     put_new(context, fields, Some(old)).await
 }
 
-pub(crate) async fn remove(context: Context, fields: Box<params::Change>) -> Answered {
+pub(crate) async fn remove(context: Context, fields: Box<ChangeParams>) -> Answered {
     change_one(context, fields.by, |node| Change::Remove { node }).await
 }
 
@@ -94,16 +94,16 @@ pub(crate) async fn change_role(context: Context, fields: Box<ChangeRole>) -> An
     change_one(context, fields.by, |node| Change::Role { node, role }).await
 }
 
-pub(crate) async fn approve(context: Context, fields: Box<params::Change>) -> Answered {
+pub(crate) async fn approve(context: Context, fields: Box<ChangeParams>) -> Answered {
     change_one(context, fields.by, |node| Change::Approve { node }).await
 }
 
-pub(crate) async fn drain(context: Context, fields: Box<params::Change>) -> Answered {
+pub(crate) async fn drain(context: Context, fields: Box<ChangeParams>) -> Answered {
     let drains = true;
     change_one(context, fields.by, |node| Change::Drain { node, drains }).await
 }
 
-pub(crate) async fn undrain(context: Context, fields: Box<params::Change>) -> Answered {
+pub(crate) async fn undrain(context: Context, fields: Box<ChangeParams>) -> Answered {
     let drains = false;
     change_one(context, fields.by, |node| Change::Drain { node, drains }).await
 }
@@ -133,7 +133,7 @@ pub(crate) async fn place(context: Context, fields: Box<Places>) -> Answered {
 }
 
 /// Creates a secret with which one server may join.
-pub(crate) async fn invite(context: Context, fields: Box<Invite>) -> Answered {
+pub(crate) async fn invite(context: Context, fields: Box<InviteParams>) -> Answered {
     let secret = draw_secret(context.state().keyring.now().cluster)?;
     let change = Change::Invite {
         secret_hash: hash_of(&secret),
@@ -168,7 +168,7 @@ pub(crate) async fn uninvite(context: Context, fields: Box<Uninvite>) -> Answere
 
 /// Gives a server the data for its first start. The server has the secret of an invitation, or an
 /// operator has added it.
-pub(crate) async fn join(context: Context, fields: Box<Join>) -> Answered {
+pub(crate) async fn join(context: Context, fields: Box<JoinParams>) -> Answered {
     let places = [fields.peer, fields.client, fields.http, fields.location];
     let member = reachable(places)?;
     let state = context.state();

@@ -9,7 +9,7 @@ use super::events::{EventBody, page, scope};
 use crate::context::{Context, PAGE_DEFAULT, unexpected};
 use crate::document::{NO_STORE, labelled};
 use crate::lasting::lasting;
-use crate::pages::Page;
+use crate::pages::EventText;
 use crate::params::{EventParams, EventStream, read_since};
 use crate::problem::{Answered, Problem};
 use crate::request::single;
@@ -115,7 +115,7 @@ enum SignOfLife {
 }
 
 impl SignOfLife {
-    fn or_events_of(self, page: Page) -> Bytes {
+    fn or_events_of(self, page: EventText) -> Bytes {
         let upto = page.upto;
         match self {
             _ if !page.text.is_empty() => page.text,
@@ -133,10 +133,10 @@ fn comment(upto: EventId) -> String {
 }
 
 /// The events since the last page. The text is empty if there were none during `wait`.
-async fn ask(context: &Context, recall: &EventQuery, wait: Duration) -> Result<Page, Problem> {
+async fn ask(context: &Context, recall: &EventQuery, wait: Duration) -> Result<EventText, Problem> {
     let (what, wait_ms) = (Watched::Locks(recall.clone()), millis(wait));
     match context.read(Ask::Watch(Watch { what, wait_ms })).await? {
-        Reply::Events { past, stamp, .. } => Ok(Page {
+        Reply::Events { past, stamp, .. } => Ok(EventText {
             text: text_of(&past, stamp).into(),
             upto: past.upto,
             told: clock::now(),

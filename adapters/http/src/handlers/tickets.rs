@@ -25,7 +25,7 @@ requests! {
     Tickets { prefix, selector, limit, cursor, stale }
     /// The position of a claim in its queue.
     Place { stale, wait, position }
-    Cancel { session, seq, done_through }
+    CancelParams { session, seq, done_through }
 }
 
 documents! {
@@ -139,7 +139,7 @@ pub(crate) async fn show(context: Context, fields: Box<Place>) -> Answered {
 }
 
 /// Cancels a claim.
-pub(crate) async fn cancel(context: Context, fields: Box<Cancel>) -> Answered {
+pub(crate) async fn cancel(context: Context, fields: Box<CancelParams>) -> Answered {
     let ticket = ticket_in(&context)?;
     let numbered = (fields.session, fields.seq, fields.done_through);
     let client = context.caller(numbered).await?;

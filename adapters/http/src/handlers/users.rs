@@ -6,13 +6,13 @@ use crate::credentials::KEY_PREFIX;
 use crate::document::{documents, labelled, ok};
 use crate::keyring::Keyring;
 use crate::keys::to_hex;
-use crate::params::{Change, Inspect, requests};
+use crate::params::{ChangeParams, Inspect, requests};
 use crate::problem::{Answered, Problem, refuse_if};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::time::Duration;
 use tenure_core::config::{
-    self, ApiKey, ConfigVersion, KeyHash, Right, Rule, Shared, UserQuota, Verb,
+    ApiKey, Change, ConfigVersion, KeyHash, Right, Rule, Shared, UserQuota, Verb,
 };
 use tenure_core::ids::ZoneId;
 use tenure_core::limits::API_KEY_MS_MAX;
@@ -26,7 +26,7 @@ use tenure_rt::tls::Enrolled;
 
 requests! {
     NewUser { user, right, zone, max_locks, rate, key_ttl, certificate, by }
-    NewKey { key_ttl, only, certificate, by }
+    NewKeyParams { key_ttl, only, certificate, by }
     GivenRight { right, zone, max_locks, rate, by }
 }
 
@@ -166,7 +166,7 @@ pub(crate) async fn add(context: Context, fields: Box<NewUser>) -> Answered {
         let right = right.transpose()?;
         Ok(right.map(|right| limited_as_before(shared, user, right, limits)))
     };
-    let key = NewKey {
+    let key = NewKeyParams {
         key_ttl: fields.key_ttl,
         only: None,
         certificate: fields.certificate,
@@ -176,18 +176,18 @@ pub(crate) async fn add(context: Context, fields: Box<NewUser>) -> Answered {
 }
 
 /// Gives a user another API key.
-pub(crate) async fn give_key(context: Context, fields: Box<NewKey>) -> Answered {
+pub(crate) async fn give_key(context: Context, fields: Box<NewKeyParams>) -> Answered {
     let user = context.name()?;
     let known = |shared: &Shared, user: &str| is_known(shared, user).map(|()| None);
     give(context, user, *fields, known).await
 }
 
 /// Removes the API keys of a user, and the rules for exactly this name.
-pub(crate) async fn remove(context: Context, fields: Box<Change>) -> Answered {
+pub(crate) async fn remove(context: Context, fields: Box<ChangeParams>) -> Answered {
     let user = context.name()?;
     let remove = |shared: &Shared| {
         is_known(shared, &user)?;
-        Ok(config::Change::RemoveUser(user))
+        Ok(Change::RemoveUser(user))
     };
     context.configure(fields.by, remove).await
 }
@@ -198,14 +198,14 @@ pub(crate) async fn allow(context: Context, fields: Box<GivenRight>) -> Answered
     let limits = [fields.max_locks, fields.rate];
     let allow = |shared: &Shared, right: Right| {
         let right = limited_as_before(shared, &user, right, limits);
-        config::Change::Allow(Rule { user, right })
+        Change::Allow(Rule { user, right })
     };
     change_right(context, fields, allow).await
 }
 
 /// A right that a user gets, with the limits that it has already and that the request does not
 /// name.
-fn limited_as_before(shared: &Shared, user: &str, right: Right, named: Limits) -> Right {
+fn limited_as_before(shared: &Shared, user: &str, right: Right, named: UserQuotaFields) -> Right {
     let user = user.into();
     let mut rule = Rule { user, right };
     if let Some(known) = shared.rights().rule_like(&rule) {
@@ -219,14 +219,14 @@ fn limited_as_before(shared: &Shared, user: &str, right: Right, named: Limits) -
 
 pub(crate) async fn disallow(context: Context, fields: Box<GivenRight>) -> Answered {
     let user = context.name()?;
-    let disallow = |_: &Shared, right: Right| config::Change::Disallow(Rule { user, right });
+    let disallow = |_: &Shared, right: Right| Change::Disallow(Rule { user, right });
     change_right(context, fields, disallow).await
 }
 
 async fn change_right(
     context: Context,
     fields: Box<GivenRight>,
-    change: impl FnOnce(&Shared, Right) -> config::Change,
+    change: impl FnOnce(&Shared, Right) -> Change,
 ) -> Answered {
     let right = fields.right;
     let right = right.ok_or_else(|| Problem::missing("right", RIGHTS))?;
@@ -251,14 +251,14 @@ const RIGHTS: &str =
     "expected read, lock or force with the locks, such as `lock deploy/*`; or admin";
 
 /// The maximum number of locks and the rate, as a request names them.
-type Limits = [Option<Option<NonZeroU32>>; 2];
+type UserQuotaFields = [Option<Option<NonZeroU32>>; 2];
 
 /// The right in a request, such as `lock deploy/*` with a `zone` and limits, or `admin`.
 fn right_of(
     shared: &Shared,
     text: &str,
     zone: Option<&str>,
-    limits: Limits,
+    limits: UserQuotaFields,
 ) -> Result<Right, Problem> {
     let [locks, rate] = limits.map(Option::flatten);
     let quota = UserQuota { locks, rate };
@@ -293,7 +293,7 @@ fn right_of(
 async fn give(
     context: Context,
     user: String,
-    fields: NewKey,
+    fields: NewKeyParams,
     right: impl FnOnce(&Shared, &str) -> Result<Option<Right>, Problem>,
 ) -> Answered {
     let keyring = context.state().keyring.now();
@@ -306,7 +306,7 @@ async fn give(
         (KeyHash::of(&api_key), Some(api_key), None)
     };
     let change = |shared: &Shared| {
-        Ok(config::Change::ApiKey {
+        Ok(Change::ApiKey {
             hash: stored,
             ttl_ms,
             is_only: fields.only.unwrap_or_default(),

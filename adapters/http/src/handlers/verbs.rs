@@ -19,11 +19,11 @@ use tenure_core::query::{HolderView, Verdict};
 
 requests! {
     Transfer { token, signature, session, seq, done_through, to }
-    Verify { token, session, fence, receipt }
+    VerifyParams { token, session, fence, receipt }
     /// Writes data on a lock.
-    Write { token, signature, session, seq, done_through, version, value, labels, taints }
-    Gate { fence, remove }
-    Resize { capacity }
+    WriteParams { token, signature, session, seq, done_through, version, value, labels, taints }
+    GateParams { fence, remove }
+    ResizeParams { capacity }
 }
 
 documents! {
@@ -69,7 +69,7 @@ documents! {
     }
 }
 
-pub(crate) async fn resize(context: Context, fields: Box<Resize>) -> Answered {
+pub(crate) async fn resize(context: Context, fields: Box<ResizeParams>) -> Answered {
     let capacity = fields.capacity;
     let capacity = capacity.ok_or_else(|| Problem::missing("capacity", "how many?"))?;
     let key = context.key();
@@ -79,7 +79,7 @@ pub(crate) async fn resize(context: Context, fields: Box<Resize>) -> Answered {
 }
 
 /// Checks whether a grant holds, for a program that is about to rely on it.
-pub(crate) async fn verify(context: Context, fields: Box<Verify>) -> Answered {
+pub(crate) async fn verify(context: Context, fields: Box<VerifyParams>) -> Answered {
     let token = fields.token;
     let named = [
         ("Lock-Token", token.map(|token| token.fence)),
@@ -125,7 +125,7 @@ pub(crate) async fn verify(context: Context, fields: Box<Verify>) -> Answered {
 }
 
 /// Writes data on a lock, on behalf of its holder if there is a token.
-pub(crate) async fn write(context: Context, fields: Box<Write>) -> Answered {
+pub(crate) async fn write(context: Context, fields: Box<WriteParams>) -> Answered {
     let has_proof = fields.token.is_some();
     let has_condition = context.headers().contains_key(IF_MATCH);
     let detail = "it needs a `Lock-Token`, and names its grant; `version` names the written data";
@@ -148,7 +148,7 @@ pub(crate) async fn write(context: Context, fields: Box<Write>) -> Answered {
 }
 
 /// Lets a fence pass the gate of the lock, or removes the gate.
-pub(crate) async fn gate(context: Context, fields: Box<Gate>) -> Answered {
+pub(crate) async fn gate(context: Context, fields: Box<GateParams>) -> Answered {
     let (fence, removes) = (fields.fence, fields.remove.unwrap_or_default());
     if fence.is_none() && !removes {
         let detail = "the fence of the client that wants to write is required; `remove=true` removes the gate";

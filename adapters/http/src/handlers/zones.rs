@@ -7,12 +7,12 @@ use crate::problem::Answered;
 use tenure_core::config::{Change, Quota, Shared};
 
 requests! {
-    Zone { locks, tickets, sessions, state, rate, by }
+    ZoneParams { locks, tickets, sessions, state, rate, by }
 }
 
 /// Creates a zone or changes its quota. With `state` or `rate` alone it restricts what the zone may
 /// begin.
-pub(crate) async fn put(context: Context, fields: Box<Zone>) -> Answered {
+pub(crate) async fn put(context: Context, fields: Box<ZoneParams>) -> Answered {
     let name = context.name()?;
     let (state, rate) = (fields.state, fields.rate);
     let [locks, tickets, sessions] = [fields.locks, fields.tickets, fields.sessions];

@@ -1,6 +1,6 @@
 //! One field of requests: how it is read, and how `/openapi.json` describes it.
 
-use crate::fields::Given;
+use crate::fields::RawField;
 use crate::problem::Problem;
 use serde_json::{Value, json};
 
@@ -9,7 +9,7 @@ const TIME: &str = r"^([0-9]+|([0-9]+(\.[0-9]+)?(ms|s|m|h|d))+)$";
 
 /// The form of a value.
 #[derive(Clone, Copy)]
-pub(super) enum Form {
+pub(super) enum ValueSyntax {
     /// Text with a maximum size in bytes.
     Text(usize),
     Pattern(&'static str),
@@ -28,17 +28,17 @@ pub(super) enum Form {
 
 /// The description of a field, a header, or a part of an address.
 #[derive(Clone, Copy)]
-pub(crate) struct Field {
+pub(crate) struct FieldSpec {
     name: &'static str,
-    form: Form,
+    form: ValueSyntax,
     example: &'static str,
     about: &'static str,
 }
 
-impl Field {
+impl FieldSpec {
     pub(super) const fn new(
         name: &'static str,
-        form: Form,
+        form: ValueSyntax,
         example: &'static str,
         about: &'static str,
     ) -> Self {
@@ -67,7 +67,7 @@ impl Field {
     /// The maximum size of a text.
     pub(super) const fn bytes_max(&self) -> usize {
         match self.form {
-            Form::Text(bytes_max) => bytes_max,
+            ValueSyntax::Text(bytes_max) => bytes_max,
             _ => usize::MAX,
         }
     }
@@ -75,22 +75,24 @@ impl Field {
     /// The smallest and the greatest value of a number.
     pub(super) const fn range(&self) -> (u64, u64) {
         match self.form {
-            Form::Number(min, max) => (min, max),
+            ValueSyntax::Number(min, max) => (min, max),
             _ => (0, u64::MAX),
         }
     }
 
     pub(crate) fn schema(&self) -> Value {
         let mut schema = match self.form {
-            Form::Text(bytes_max) => json!({"type": "string", "maxLength": bytes_max}),
-            Form::Pattern(pattern) => json!({"type": "string", "pattern": pattern}),
-            Form::Digits => json!({"type": "string", "pattern": "^[0-9]+$"}),
-            Form::Number(min, max) => json!({"type": "integer", "minimum": min, "maximum": max}),
-            Form::Time => json!({"type": "string", "pattern": TIME}),
-            Form::Bound => json!({"type": "string", "pattern": "^([0-9]+|none)$"}),
-            Form::Flag => json!({"type": "boolean"}),
-            Form::One(of) => json!({"type": "string", "enum": of}),
-            Form::Json(schema) => serde_json::from_str(schema).expect("it is JSON"),
+            ValueSyntax::Text(bytes_max) => json!({"type": "string", "maxLength": bytes_max}),
+            ValueSyntax::Pattern(pattern) => json!({"type": "string", "pattern": pattern}),
+            ValueSyntax::Digits => json!({"type": "string", "pattern": "^[0-9]+$"}),
+            ValueSyntax::Number(min, max) => {
+                json!({"type": "integer", "minimum": min, "maximum": max})
+            }
+            ValueSyntax::Time => json!({"type": "string", "pattern": TIME}),
+            ValueSyntax::Bound => json!({"type": "string", "pattern": "^([0-9]+|none)$"}),
+            ValueSyntax::Flag => json!({"type": "boolean"}),
+            ValueSyntax::One(of) => json!({"type": "string", "enum": of}),
+            ValueSyntax::Json(schema) => serde_json::from_str(schema).expect("it is JSON"),
         };
         schema["description"] = self.about.into();
         schema
@@ -98,7 +100,7 @@ impl Field {
 
     pub(crate) fn example(&self) -> Value {
         match self.form {
-            Form::Number(..) | Form::Flag | Form::Json(_) => {
+            ValueSyntax::Number(..) | ValueSyntax::Flag | ValueSyntax::Json(_) => {
                 serde_json::from_str(self.example).expect("it is JSON")
             }
             _ => self.example.into(),
@@ -123,19 +125,19 @@ impl Field {
 }
 
 /// How the value of a field is read.
-pub(super) enum Read<T> {
+pub(super) enum FieldParser<T> {
     /// Parses its text, or says what was expected.
     Parsed(fn(&str) -> Option<T>, &'static str),
     /// Parses its text, or says what is wrong with it.
     Checked(fn(&str) -> Result<T, String>),
     /// Reads it in another way, with errors of its own.
-    By(fn(&Field, Given<'_>) -> Result<T, Problem>),
+    By(fn(&FieldSpec, RawField<'_>) -> Result<T, Problem>),
 }
 
 /// A field of requests, with the type that handlers get.
 pub(crate) struct Parameter<T> {
-    pub(super) field: Field,
-    pub(super) read: Read<T>,
+    pub(super) field: FieldSpec,
+    pub(super) read: FieldParser<T>,
 }
 
 impl<T> Parameter<T> {
@@ -144,16 +146,16 @@ impl<T> Parameter<T> {
     }
 
     /// Reads a value, which messages call `label`.
-    pub(super) fn read(&self, label: &'static str, value: Given<'_>) -> Result<T, Problem> {
+    pub(super) fn read(&self, label: &'static str, value: RawField<'_>) -> Result<T, Problem> {
         match self.read {
-            Read::Parsed(parse, expected) => {
+            FieldParser::Parsed(parse, expected) => {
                 let parsed = parse(&value.text(label)?);
                 parsed.ok_or_else(|| Problem::bad_value(label, expected))
             }
-            Read::Checked(parse) => {
+            FieldParser::Checked(parse) => {
                 parse(&value.text(label)?).map_err(|why| Problem::bad_value(label, why))
             }
-            Read::By(read) => read(&self.field.called(label), value),
+            FieldParser::By(read) => read(&self.field.called(label), value),
         }
     }
 
@@ -162,11 +164,11 @@ impl<T> Parameter<T> {
         &self,
         place: &mut Option<T>,
         label: Option<&'static str>,
-        value: Given<'_>,
+        value: RawField<'_>,
     ) -> Result<(), Problem> {
         let value = match self.field.form {
             // Documents show a bound that was removed as `null`, and requests may send that too.
-            Form::Bound if value.is_null() => Given::Text("none".into()),
+            ValueSyntax::Bound if value.is_null() => RawField::Text("none".into()),
             _ if value.is_null() => return Ok(()),
             _ => value,
         };

@@ -1,8 +1,8 @@
 //! Lists of locks in JSON.
 
-use super::field::Field;
+use super::field::FieldSpec;
 use super::values::{self, mode_of};
-use crate::fields::{Given, Members, string};
+use crate::fields::{Members, RawField, string};
 use crate::keys;
 use crate::problem::{Problem, refuse_if};
 use serde_json::value::RawValue;
@@ -13,7 +13,7 @@ use tenure_core::machine::parts::{Part, Parts};
 const PART: &[&str] = &["lock", "key_values", "mode", "permits", "capacity"];
 
 /// Reads a list such as `[{"lock": "deploy/prod", "mode": "shared"}, {"key_values": {…}}, …]`.
-pub(super) fn many(field: &Field, value: Given<'_>) -> Result<Parts, Problem> {
+pub(super) fn many(field: &FieldSpec, value: RawField<'_>) -> Result<Parts, Problem> {
     let list = value.json(field.name(), "several locks are a list: send them as JSON")?;
     let Ok(all) = serde_json::from_str::<Vec<&RawValue>>(list.get()) else {
         let shape = r#"expected [{"lock": "deploy/prod", "mode": "shared"}, …]"#;
@@ -24,7 +24,7 @@ pub(super) fn many(field: &Field, value: Given<'_>) -> Result<Parts, Problem> {
     Parts::new(parts?).map_err(|why| Problem::bad_value("all", why.to_string()))
 }
 
-fn of_one(field: &Field, json: &RawValue) -> Result<Part, Problem> {
+fn of_one(field: &FieldSpec, json: &RawValue) -> Result<Part, Problem> {
     let Ok(Members(members)) = serde_json::from_str(json.get()) else {
         let shape = r#"expected {"lock": "deploy/prod"}, or {"key_values": {…}}"#;
         return Err(Problem::bad_value("all", shape));
@@ -32,11 +32,11 @@ fn of_one(field: &Field, json: &RawValue) -> Result<Part, Problem> {
     let (mut key, mut mode) = (None, None);
     let (mut permits, mut capacity) = (None, None);
     for (name, raw) in members {
-        let value = Given::Json(raw);
+        let value = RawField::Json(raw);
         if PART.contains(&&*name) && value.is_null() {
             continue;
         }
-        let count = |label| values::permits(&field.called(label), Given::Json(raw));
+        let count = |label| values::permits(&field.called(label), RawField::Json(raw));
         let is_twice = match &*name {
             "lock" => key.replace(of_name(raw)?).is_some(),
             "key_values" => key.replace(keys::of_pairs(raw)?).is_some(),

@@ -8,9 +8,9 @@
     reason = "types and constants are called like the fields"
 )]
 
-use super::field::Form::{Bound, Digits, Flag, Json, Number, One, Pattern, Text, Time};
-use super::field::Read::{self, By, Checked, Parsed};
-use super::field::{Field, Parameter};
+use super::field::FieldParser::{self, By, Checked, Parsed};
+use super::field::ValueSyntax::{Bound, Digits, Flag, Json, Number, One, Pattern, Text, Time};
+use super::field::{FieldSpec, Parameter};
 use super::parts;
 use super::values::{self, Lives, Pick, ROLES};
 use std::num::NonZeroU32;
@@ -30,12 +30,14 @@ use tenure_core::query::{EventId, Order, Selector};
 use tenure_core::token::{PublicKey, SessionText, Signature, TokenText};
 use tenure_core::values::{Span, bare, flag, number};
 
-const PLAIN: Read<String> = By(values::plain);
-const WORD: Read<String> = By(values::word);
-const FLAG: Read<bool> = Parsed(flag, "expected true or false");
-const BOUND: Read<Option<u64>> = Parsed(values::bound, "expected a number, or \"none\"");
-const SELECTOR: Read<Selector> = Checked(|text| Selector::parse(text).map_err(|it| it.to_string()));
-const SEQ: Read<RequestSeq> = Parsed(values::seq, "expected the number of a request: 1, 2, 3 …");
+const PLAIN: FieldParser<String> = By(values::plain);
+const WORD: FieldParser<String> = By(values::word);
+const FLAG: FieldParser<bool> = Parsed(flag, "expected true or false");
+const BOUND: FieldParser<Option<u64>> = Parsed(values::bound, "expected a number, or \"none\"");
+const SELECTOR: FieldParser<Selector> =
+    Checked(|text| Selector::parse(text).map_err(|it| it.to_string()));
+const SEQ: FieldParser<RequestSeq> =
+    Parsed(values::seq, "expected the number of a request: 1, 2, 3 …");
 
 /// The schema of typed pairs.
 const PAIRS: &str = r#"{"type": "object", "minProperties": 1, "additionalProperties": {
@@ -49,7 +51,7 @@ const LOCKS: &str = r#"{"type": "array", "minItems": 1, "maxItems": 64, "items":
         "permits": {"type": "integer"}, "capacity": {"type": "integer"}}}}"#;
 
 /// The field, header or part of an address with this name.
-pub(crate) fn described(name: &str) -> &'static Field {
+pub(crate) fn described(name: &str) -> &'static FieldSpec {
     let mut known = PLACES.iter().chain(FIELDS);
     let found = known.find(|field| field.name() == name);
     found.unwrap_or_else(|| panic!("nothing says what {name} is"))
@@ -60,11 +62,11 @@ macro_rules! fields {
         $(
             pub(crate) type $field = $type;
             pub(crate) const $field: Parameter<$type> = Parameter {
-                field: Field::new(stringify!($field), $form, $example, $about),
+                field: FieldSpec::new(stringify!($field), $form, $example, $about),
                 read: $read,
             };
         )*
-        const FIELDS: &[Field] = &[$($field.field),*];
+        const FIELDS: &[FieldSpec] = &[$($field.field),*];
     };
 }
 
@@ -79,10 +81,10 @@ macro_rules! variants {
 macro_rules! places {
     ($($name:literal, $form:expr, $example:literal, $about:literal;)*) => {
         /// What is only in addresses and headers.
-        const PLACES: &[Field] = &[
+        const PLACES: &[FieldSpec] = &[
             token.field.called("Lock-Token"),
             session.field.called("Lock-Session"),
-            $(Field::new($name, $form, $example, $about)),*
+            $(FieldSpec::new($name, $form, $example, $about)),*
         ];
     };
 }

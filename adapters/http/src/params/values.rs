@@ -1,7 +1,7 @@
 //! Reads the values of single fields, each with its limits.
 
-use super::field::Field;
-use crate::fields::Given;
+use super::field::FieldSpec;
+use crate::fields::RawField;
 use crate::keys;
 use crate::problem::Problem;
 use std::str::FromStr;
@@ -17,23 +17,23 @@ use tenure_core::values::{Address, Span, bare, number};
 /// What the role of a member can be.
 pub(crate) const ROLES: &str = "expected voter, quorum-only or observer";
 
-pub(super) fn pairs(field: &Field, value: Given<'_>) -> Result<Key, Problem> {
+pub(super) fn pairs(field: &FieldSpec, value: RawField<'_>) -> Result<Key, Problem> {
     let detail = "pairs have types: send them as JSON";
     keys::of_pairs(value.json(field.name(), detail)?)
 }
 
 /// Any text. The node checks it.
-pub(super) fn plain(field: &Field, value: Given<'_>) -> Result<String, Problem> {
+pub(super) fn plain(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
     Ok(value.text(field.name())?.into_owned())
 }
 
 /// A text such as a location, without its quotes.
-pub(super) fn word(field: &Field, value: Given<'_>) -> Result<String, Problem> {
+pub(super) fn word(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
     Ok(bare(&value.text(field.name())?).to_owned())
 }
 
 /// Text of a limited size.
-pub(super) fn text(field: &Field, value: Given<'_>) -> Result<String, Problem> {
+pub(super) fn text(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
     let (text, bytes_max) = (value.text(field.name())?, field.bytes_max());
     if text.len() > bytes_max {
         let detail = format!("it has {} bytes; the maximum is {bytes_max}", text.len());
@@ -43,18 +43,18 @@ pub(super) fn text(field: &Field, value: Given<'_>) -> Result<String, Problem> {
 }
 
 /// A number within the limits of its field.
-pub(super) fn count<T: TryFrom<u64>>(field: &Field, value: Given<'_>) -> Result<T, Problem> {
+pub(super) fn count<T: TryFrom<u64>>(field: &FieldSpec, value: RawField<'_>) -> Result<T, Problem> {
     count_in(field.range(), field, value)
 }
 
-pub(super) fn permits(field: &Field, value: Given<'_>) -> Result<u32, Problem> {
+pub(super) fn permits(field: &FieldSpec, value: RawField<'_>) -> Result<u32, Problem> {
     count_in((1, PERMITS_MAX.into()), field, value)
 }
 
 fn count_in<T: TryFrom<u64>>(
     (min, max): (u64, u64),
-    field: &Field,
-    value: Given<'_>,
+    field: &FieldSpec,
+    value: RawField<'_>,
 ) -> Result<T, Problem> {
     let count = number::<u64>(&value.text(field.name())?);
     let count = count.filter(|count| (min..=max).contains(count));
@@ -63,7 +63,7 @@ fn count_in<T: TryFrom<u64>>(
     count.ok_or_else(|| Problem::bad_value(field.name(), detail()))
 }
 
-pub(super) fn mode(field: &Field, value: Given<'_>) -> Result<Mode, Problem> {
+pub(super) fn mode(field: &FieldSpec, value: RawField<'_>) -> Result<Mode, Problem> {
     let detail = r#"expected "exclusive", "shared", "nl", "cr", "cw", "pr", "pw" or "ex""#;
     let mode = Mode::named(&value.text(field.name())?);
     mode.ok_or_else(|| Problem::bad_value(field.name(), detail))
@@ -161,7 +161,7 @@ pub(super) fn node(text: &str) -> Option<NodeId> {
     number(text).map(NodeId::new)
 }
 
-pub(super) fn member(field: &Field, value: Given<'_>) -> Result<NodeId, Problem> {
+pub(super) fn member(field: &FieldSpec, value: RawField<'_>) -> Result<NodeId, Problem> {
     node(&value.text(field.name())?).ok_or_else(Problem::no_such_member)
 }
 

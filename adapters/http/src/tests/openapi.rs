@@ -4,7 +4,7 @@
 use super::world::{Got, World, test};
 use crate::address::is_of_zone;
 use crate::openapi::DOCUMENT;
-use crate::operation::Operation;
+use crate::operation::ApiOperation;
 use crate::routes::{OPERATIONS, find};
 use axum::http::{Method, StatusCode, Uri};
 use serde_json::Value;
@@ -16,7 +16,7 @@ fn is_page(path: &str) -> bool {
     matches!(parts.next(), Some("" | "docs" | "openapi.json" | "ui"))
 }
 
-impl Operation {
+impl ApiOperation {
     /// The address of the operation, with the values of `given` for its parameters.
     pub(super) fn address(&self, given: &BTreeMap<&str, String>) -> String {
         let mut address = self.path.to_owned();
@@ -44,7 +44,7 @@ fn text(value: &Value) -> String {
 }
 
 /// The operation at this address, in any zone.
-fn operation_at(method: &Method, path: &str) -> Option<&'static Operation> {
+fn operation_at(method: &Method, path: &str) -> Option<&'static ApiOperation> {
     let in_zone = path.strip_prefix("/v1/zones/");
     let in_zone = in_zone.and_then(|rest| rest.split_once('/'));
     let in_zone = in_zone.map(|(_, rest)| format!("/v1/{rest}"));
@@ -230,7 +230,7 @@ fn an_address_refuses_methods_that_no_operation_has() {
         for operation in OPERATIONS {
             let address = operation.address(&given);
             for method in ["GET", "PUT", "POST", "PATCH", "DELETE"] {
-                let is_it = |one: &Operation| one.path == operation.path && one.method == method;
+                let is_it = |one: &ApiOperation| one.path == operation.path && one.method == method;
                 if !OPERATIONS.iter().any(is_it) {
                     let method = method.parse().expect("it is a method");
                     let got = world.ask(method, &address, &[], "").await;

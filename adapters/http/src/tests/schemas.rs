@@ -1,14 +1,14 @@
 //! Checks responses against the schemas of the `OpenAPI` document.
 
 use crate::openapi::DOCUMENT;
-use crate::operation::Operation;
+use crate::operation::ApiOperation;
 use jsonschema::Validator;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, Mutex};
 
 /// A validator for a response according to the document.
-fn validator(operation: &Operation, status: &str, kind: &str) -> Arc<Validator> {
+fn validator(operation: &ApiOperation, status: &str, kind: &str) -> Arc<Validator> {
     type Known = BTreeMap<String, Arc<Validator>>;
     static KNOWN: LazyLock<Mutex<Known>> = LazyLock::new(Mutex::default);
     let name = format!("{} {status} {kind}", operation.id);
@@ -24,7 +24,7 @@ fn validator(operation: &Operation, status: &str, kind: &str) -> Arc<Validator> 
 }
 
 /// Fails if `body` does not fit the schema of this response.
-pub(super) fn check(operation: &Operation, status: &str, kind: &str, body: &Value) {
+pub(super) fn check(operation: &ApiOperation, status: &str, kind: &str, body: &Value) {
     let errors = validator(operation, status, kind);
     let errors = errors.iter_errors(body).map(|error| error.to_string());
     let wrong: Vec<String> = errors.collect();

@@ -4,7 +4,7 @@ use super::openapi::is_documented;
 use crate::context::{AppState, WAIT_MARGIN};
 use crate::gateway::Gateway;
 use crate::keyring::{Keyring, Keyrings};
-use crate::metrics::Metrics;
+use crate::metrics::HttpMetrics;
 use crate::pages::Pages;
 use crate::pulse::Pulse;
 use crate::router::router;
@@ -224,7 +224,7 @@ impl World {
             dialer: Dialer::PLAIN,
             keyring: keyring(&Secrets::new([7; 32]), None),
             given: Given::default(),
-            metrics: Arc::new(Metrics::new(registry)),
+            metrics: Arc::new(HttpMetrics::new(registry)),
             survey: Survey::default(),
             pages: Pages::default(),
             wait_margin,

@@ -5,7 +5,7 @@
 //! the certificate of the authority differs from server to server. Its ID is therefore the hash of
 //! its public key.
 
-use super::trust::Role;
+use super::trust::CertificateRole;
 use crate::sync::watch;
 use crate::{clock, lock};
 use rcgen::{
@@ -104,14 +104,14 @@ impl Debug for Authority {
 }
 
 /// The key of one authority, with the certificate that it signed for itself.
-struct Root {
+struct AuthorityKey {
     key: KeyPair,
     params: CertificateParams,
     certificate: rcgen::Certificate,
     id: AuthorityId,
 }
 
-impl Root {
+impl AuthorityKey {
     fn of(secrets: &Secrets) -> Result<Self, IssueError> {
         let key = (0..=u8::MAX).find_map(|round| private_key(&secrets.authority_key(round)));
         let key =
@@ -139,9 +139,9 @@ impl Root {
 
 impl Authority {
     fn of(secrets: &Secrets) -> Result<Self, IssueError> {
-        let first = Root::of(secrets)?;
+        let first = AuthorityKey::of(secrets)?;
         let other = secrets.each().nth(1);
-        let other = other.as_ref().map(Root::of).transpose()?;
+        let other = other.as_ref().map(AuthorityKey::of).transpose()?;
         let other_id = other.as_ref().map(|other| other.id);
         // Only the old authority signs the new one. A certificate for the old one would let an owner
         // of the old key authenticate to servers and clients that know only the new one, until that
@@ -174,12 +174,12 @@ impl Authority {
     /// names and addresses of a server that browsers and other clients may use.
     fn issue(
         &self,
-        role: Role,
+        role: CertificateRole,
         hosts: &[String],
         now: Duration,
     ) -> Result<CertifiedKey, IssueError> {
         let (key, mut params) = leaf(role.host(), alternatives(role.host(), hosts)?, now, LIFE)?;
-        if role == Role::Server {
+        if role == CertificateRole::Server {
             let usages = &mut params.extended_key_usages;
             usages.insert(0, ExtendedKeyUsagePurpose::ServerAuth);
         }
@@ -325,9 +325,9 @@ impl Authorities {
 
 /// A certificate with its key. It is renewed before it expires, and is never stored in a file.
 #[derive(Debug)]
-pub(super) struct Renewed {
+pub(super) struct RenewingCertificate {
     pub(super) authorities: Authorities,
-    role: Role,
+    role: CertificateRole,
     hosts: Vec<String>,
     newest: Mutex<Newest>,
 }
@@ -340,10 +340,10 @@ struct Newest {
     pair: Arc<CertifiedKey>,
 }
 
-impl Renewed {
+impl RenewingCertificate {
     pub(super) fn new(
         authorities: Authorities,
-        role: Role,
+        role: CertificateRole,
         hosts: Vec<String>,
     ) -> Result<Self, IssueError> {
         let (made, (authority, by)) = (clock::since_1970(), authorities.now());

@@ -3,7 +3,7 @@
 use super::authority::Authorities;
 use super::enrolled::hash_of;
 use super::given::Given;
-use super::trust::{Believed, Role, role_of};
+use super::trust::{Believed, CertificateRole, role_of};
 use crate::{lock, select};
 use rustls::pki_types::CertificateDer;
 use std::collections::BTreeSet;
@@ -48,10 +48,10 @@ impl User {
 /// The other end of a connection. Its certificate is checked again after each change of what the
 /// operator trusts.
 #[derive(Clone, Debug)]
-pub struct PeerIdentity(Arc<Proved>);
+pub struct PeerIdentity(Arc<CallerCredential>);
 
 #[derive(Debug)]
-enum Proved {
+enum CallerCredential {
     Always(User),
     Certificate {
         chain: Vec<CertificateDer<'static>>,
@@ -83,8 +83,8 @@ impl Judge {
             return User::Enrolled(hash);
         }
         match role_of(&Believed::Own(self.authorities.clone()), chain) {
-            Some(Role::Root) => User::Root,
-            Some(Role::Server) => User::Server,
+            Some(CertificateRole::Root) => User::Root,
+            Some(CertificateRole::Server) => User::Server,
             None => match self.given.name(chain, at).and_then(|name| keep(&name)) {
                 Ok(name) => User::Certified(name),
                 Err(why) => User::Refused(why.into()),
@@ -96,7 +96,7 @@ impl Judge {
 impl PeerIdentity {
     /// An identity that never changes.
     pub(crate) fn always(user: User) -> Self {
-        Self(Arc::new(Proved::Always(user)))
+        Self(Arc::new(CallerCredential::Always(user)))
     }
 
     /// The identity according to the certificate that the other end sent `at` this time.
@@ -108,7 +108,7 @@ impl PeerIdentity {
         let Some(chain) = chain else {
             return Self::always(User::Anonymous);
         };
-        Self(Arc::new(Proved::Certificate {
+        Self(Arc::new(CallerCredential::Certificate {
             last: Mutex::new((judge.versions(), judge.user(chain, at))),
             chain: chain.to_vec(),
             at,
@@ -119,8 +119,8 @@ impl PeerIdentity {
     /// The current identity.
     pub fn user(&self) -> User {
         match &*self.0 {
-            Proved::Always(user) => user.clone(),
-            Proved::Certificate {
+            CallerCredential::Always(user) => user.clone(),
+            CallerCredential::Certificate {
                 chain,
                 at,
                 judge,
@@ -139,7 +139,7 @@ impl PeerIdentity {
     /// Waits until the identity differs from `user`, because its certificate has become valid or
     /// invalid.
     pub async fn changes_from(&self, user: &User) {
-        let Proved::Certificate { judge, .. } = &*self.0 else {
+        let CallerCredential::Certificate { judge, .. } = &*self.0 else {
             return std::future::pending().await;
         };
         let (mut authorities, mut given) = (judge.authorities.versions(), judge.given.versions());

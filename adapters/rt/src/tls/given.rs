@@ -40,10 +40,10 @@ pub enum GivenError {
 
 /// All certificates and further host names that the operator provides. Each port has a clone.
 #[derive(Clone, Debug, Default)]
-pub struct Given(watch::Sender<Known>);
+pub struct Given(watch::Sender<GivenCertificates>);
 
 #[derive(Debug, Default)]
-struct Known {
+struct GivenCertificates {
     names: Vec<String>,
     pair: Option<Arc<CertifiedKey>>,
     authorities: Vec<CertificateDer<'static>>,
@@ -184,7 +184,7 @@ impl Given {
     }
 }
 
-impl Known {
+impl GivenCertificates {
     fn check(
         &self,
         leaf: &EndEntityCert<'_>,

@@ -1,7 +1,7 @@
 //! A connection with TLS, as a stream of bytes.
 
 use super::caller::Judge;
-use super::trust::Role;
+use super::trust::CertificateRole;
 use super::{Acceptor, Connector, PeerIdentity, Port, User, failed};
 use crate::clock;
 use rustls::pki_types::ServerName;
@@ -24,7 +24,7 @@ const COMPUTED_AT_ONCE: usize = 2;
 
 /// The kind of a handshake. Many clients must not delay the connections between servers.
 #[derive(Clone, Copy)]
-enum Queue {
+enum HandshakeClass {
     /// Clients of the ports for clients.
     Clients,
     /// The later steps of their handshakes. New clients must not delay those that are almost connected.
@@ -37,7 +37,7 @@ enum Queue {
 const FOR_PLAIN_HTTP: &str = "this port uses TLS: use https://\n";
 
 /// A connection after its handshake.
-pub(crate) struct Session {
+pub(crate) struct TlsStream {
     socket: TcpStream,
     tls: Connection,
     /// Bytes that were decrypted and not read yet.
@@ -46,17 +46,18 @@ pub(crate) struct Session {
     ended: bool,
 }
 
-impl Session {
+impl TlsStream {
     /// Makes the handshake with a server, and returns its identity.
     pub(crate) async fn connect(
         socket: TcpStream,
         with: &Connector,
     ) -> io::Result<(Self, PeerIdentity)> {
-        let name = ServerName::try_from(Role::Server.host()).map_err(io::Error::other)?;
+        let name =
+            ServerName::try_from(CertificateRole::Server.host()).map_err(io::Error::other)?;
         let tls = ClientConnection::new(with.config.clone(), name).map_err(io::Error::other)?;
-        let session = greet(socket, tls.into(), (None, Queue::Others)).await?;
+        let session = greet(socket, tls.into(), (None, HandshakeClass::Others)).await?;
         let server = match &with.judge {
-            Some(judge) => session.other_end(judge, Queue::Others).await?,
+            Some(judge) => session.other_end(judge, HandshakeClass::Others).await?,
             None => PeerIdentity::always(User::Server),
         };
         Ok((session, server))
@@ -70,8 +71,8 @@ impl Session {
         let tls = ServerConnection::new(with.config.clone()).map_err(io::Error::other)?;
         let for_plain = (with.port == Port::Http).then_some(FOR_PLAIN_HTTP);
         let queue = match with.port {
-            Port::Peers => Queue::Others,
-            Port::Clients | Port::Http => Queue::Clients,
+            Port::Peers => HandshakeClass::Others,
+            Port::Clients | Port::Http => HandshakeClass::Clients,
         };
         let session = greet(socket, tls.into(), (for_plain, queue)).await?;
         let caller = session.other_end(&with.judge, queue).await?;
@@ -83,7 +84,7 @@ impl Session {
     fn other_end(
         &self,
         judge: &Judge,
-        queue: Queue,
+        queue: HandshakeClass,
     ) -> impl Future<Output = io::Result<PeerIdentity>> + use<> {
         let chain = self.tls.peer_certificates().map(<[_]>::to_vec);
         let (at, judge) = (clock::since_1970(), judge.clone());
@@ -102,8 +103,8 @@ impl Session {
 async fn greet(
     socket: TcpStream,
     tls: Connection,
-    how: (Option<&str>, Queue),
-) -> io::Result<Session> {
+    how: (Option<&str>, HandshakeClass),
+) -> io::Result<TlsStream> {
     let greeted = clock::timeout(GREETING_PATIENCE, shake_hands(socket, tls, how));
     let late = || io::Error::new(io::ErrorKind::TimedOut, "the TLS handshake takes too long");
     greeted.await.unwrap_or_else(|| Err(late()))
@@ -112,13 +113,13 @@ async fn greet(
 async fn shake_hands(
     mut socket: TcpStream,
     mut tls: Connection,
-    (for_plain, mut queue): (Option<&str>, Queue),
-) -> io::Result<Session> {
+    (for_plain, mut queue): (Option<&str>, HandshakeClass),
+) -> io::Result<TlsStream> {
     let (mut readable, mut ended) = (0, false);
     loop {
         poll_fn(|context| poll_send(&mut socket, &mut tls, context)).await?;
         if !tls.is_handshaking() {
-            return Ok(Session {
+            return Ok(TlsStream {
                 socket,
                 tls,
                 readable,
@@ -134,8 +135,8 @@ async fn shake_hands(
         });
         let (back, state) = computed.await?;
         tls = back;
-        if matches!(queue, Queue::Clients) {
-            queue = Queue::Begun;
+        if matches!(queue, HandshakeClass::Clients) {
+            queue = HandshakeClass::Begun;
         }
         match state {
             Ok(state) => {
@@ -193,12 +194,12 @@ async fn answer_plain(socket: &mut TcpStream, text: &str) -> io::Result<()> {
 /// Computes something on another thread.
 #[cfg(not(madsim))]
 async fn aside<T: Send + 'static>(
-    queue: Queue,
+    queue: HandshakeClass,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
-    use super::turns::Turns;
+    use super::turns::LifoSemaphore;
     /// One for each kind of handshake.
-    static TURNS: [Turns; 3] = [const { Turns::new(COMPUTED_AT_ONCE) }; 3];
+    static TURNS: [LifoSemaphore; 3] = [const { LifoSemaphore::new(COMPUTED_AT_ONCE) }; 3];
     let _place = TURNS[queue as usize].take().await;
     tokio::task::spawn_blocking(work)
         .await
@@ -207,7 +208,7 @@ async fn aside<T: Send + 'static>(
 
 /// The simulator has only one thread.
 #[cfg(madsim)]
-async fn aside<T>(_: Queue, work: impl FnOnce() -> T) -> io::Result<T> {
+async fn aside<T>(_: HandshakeClass, work: impl FnOnce() -> T) -> io::Result<T> {
     Ok(work())
 }
 
@@ -279,7 +280,7 @@ impl io::Write for Bridge<'_, '_, '_> {
     }
 }
 
-impl AsyncRead for Session {
+impl AsyncRead for TlsStream {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -311,7 +312,7 @@ impl AsyncRead for Session {
     }
 }
 
-impl AsyncWrite for Session {
+impl AsyncWrite for TlsStream {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -340,7 +341,7 @@ impl AsyncWrite for Session {
     }
 }
 
-impl Drop for Session {
+impl Drop for TlsStream {
     /// Announces the end of the data, if the socket accepts that at once. Without it the other side
     /// could not distinguish the end from a broken network.
     fn drop(&mut self) {

@@ -14,14 +14,14 @@ use webpki::{EndEntityCert, KeyUsage, anchor_from_trusted_cert, spki_for_anchor}
 
 /// The role that the cluster's authority certifies.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Role {
+pub(super) enum CertificateRole {
     /// A server of the cluster.
     Server,
     /// An operator who can read the token key.
     Root,
 }
 
-impl Role {
+impl CertificateRole {
     /// The name in the certificates of this role.
     pub(super) const fn host(self) -> &'static str {
         match self {
@@ -51,9 +51,12 @@ impl Believed {
 
 /// The role that an accepted authority certifies for the owner of a certificate. None if none of
 /// them signed the certificate.
-pub(super) fn role_of(believed: &Believed, chain: &[CertificateDer<'_>]) -> Option<Role> {
+pub(super) fn role_of(
+    believed: &Believed,
+    chain: &[CertificateDer<'_>],
+) -> Option<CertificateRole> {
     let (chain, now) = (chain.split_first()?, UnixTime::now());
-    [Role::Server, Role::Root]
+    [CertificateRole::Server, CertificateRole::Root]
         .into_iter()
         .find(|role| check(believed, chain, *role, KeyUsage::client_auth(), now).is_ok())
 }
@@ -63,7 +66,7 @@ pub(super) fn role_of(believed: &Believed, chain: &[CertificateDer<'_>]) -> Opti
 fn check(
     believed: &Believed,
     (leaf, others): (&CertificateDer<'_>, &[CertificateDer<'_>]),
-    role: Role,
+    role: CertificateRole,
     usage: KeyUsage,
     now: UnixTime,
 ) -> Result<(), webpki::Error> {
@@ -93,9 +96,9 @@ fn check(
 
 /// Accepts the servers of the cluster with these authorities, at any address.
 #[derive(Debug)]
-pub(super) struct Servers(pub(super) Believed);
+pub(super) struct ServerVerifier(pub(super) Believed);
 
-impl ServerCertVerifier for Servers {
+impl ServerCertVerifier for ServerVerifier {
     fn verify_server_cert(
         &self,
         leaf: &CertificateDer<'_>,
@@ -138,7 +141,7 @@ fn check_server(
     usage: KeyUsage,
     now: UnixTime,
 ) -> Result<(), CertificateError> {
-    check(believed, chain, Role::Server, usage, now).map_err(|error| match error {
+    check(believed, chain, CertificateRole::Server, usage, now).map_err(|error| match error {
         webpki::Error::UnknownIssuer => CertificateError::UnknownIssuer,
         webpki::Error::InvalidSignatureForPublicKey => CertificateError::BadSignature,
         webpki::Error::CertNotValidForName(_) => CertificateError::NotValidForName,

@@ -10,21 +10,21 @@ use std::collections::VecDeque;
 use std::sync::Mutex;
 
 /// A semaphore whose permits go to the newest waiter.
-pub(super) struct Turns(Mutex<State>);
+pub(super) struct LifoSemaphore(Mutex<TurnQueue>);
 
-struct State {
+struct TurnQueue {
     free: usize,
     /// The oldest first.
     waiting: VecDeque<oneshot::Sender<Turn>>,
 }
 
 /// A permit. Dropping it passes it on.
-pub(super) struct Turn(Option<&'static Turns>);
+pub(super) struct Turn(Option<&'static LifoSemaphore>);
 
-impl Turns {
+impl LifoSemaphore {
     pub(super) const fn new(free: usize) -> Self {
         let waiting = VecDeque::new();
-        Self(Mutex::new(State { free, waiting }))
+        Self(Mutex::new(TurnQueue { free, waiting }))
     }
 
     /// Waits for a permit. The future may be dropped at any time.
@@ -58,7 +58,7 @@ impl Turns {
 
 impl Drop for Turn {
     fn drop(&mut self) {
-        while let Some(next) = self.0.and_then(Turns::next) {
+        while let Some(next) = self.0.and_then(LifoSemaphore::next) {
             match next.send(Self(self.0)) {
                 Ok(()) => return,
                 // This loop passes the permit on: recursion could overflow the stack.
@@ -70,7 +70,7 @@ impl Drop for Turn {
 
 #[cfg(test)]
 mod tests {
-    use super::{Turn, Turns, lock};
+    use super::{LifoSemaphore, Turn, lock};
     use std::pin::Pin;
     use std::task::{Context, Poll, Waker};
 
@@ -82,7 +82,7 @@ mod tests {
 
     #[test]
     fn the_newest_waiter_goes_first_and_no_permit_is_lost() {
-        static TURNS: Turns = Turns::new(1);
+        static TURNS: LifoSemaphore = LifoSemaphore::new(1);
         let wait = || {
             let mut waiter = Box::pin(TURNS.take());
             assert!(poll(&mut waiter).is_pending());

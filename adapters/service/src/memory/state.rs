@@ -18,20 +18,20 @@ use tenure_rt::sync::oneshot;
 static MADE: AtomicU64 = AtomicU64::new(0);
 
 /// Takes the result of a claim that waited.
-pub(super) type Ended = oneshot::Sender<Answer>;
+pub(super) type AnswerSender = oneshot::Sender<Answer>;
 
 #[derive(Debug)]
-pub(super) struct State {
+pub(super) struct InProcessState {
     pub(super) machine: Machine,
     pub(super) proofs: Proofs,
     /// The time that a cluster would agree on.
     pub(super) now: ClusterTime,
     /// The number of the last command.
     seq: u64,
-    waiting: BTreeMap<TicketId, Ended>,
+    waiting: BTreeMap<TicketId, AnswerSender>,
 }
 
-impl State {
+impl InProcessState {
     pub(super) fn new() -> Self {
         let mut token_key = [0; 32];
         let made = MADE.fetch_add(1, Ordering::Relaxed);
@@ -50,7 +50,7 @@ impl State {
     pub(super) fn decide(
         &mut self,
         operation: Operation,
-        ended: Option<Ended>,
+        ended: Option<AnswerSender>,
     ) -> Result<Answer, &'static str> {
         let command = self.command(operation);
         command.check()?;

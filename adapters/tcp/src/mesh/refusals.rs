@@ -3,7 +3,7 @@
 //! It stops only when so many voters refuse it that the others are no quorum. A single wrong voter
 //! stops no server.
 
-use super::{Shared, lock};
+use super::{MeshState, lock};
 use crate::link::LinkError;
 use std::collections::BTreeMap;
 use tenure_core::config::{Config, Membership};
@@ -19,7 +19,7 @@ const LOGGED_MAX: usize = 64;
 
 /// The latest refusals.
 #[derive(Debug, Default)]
-pub(super) struct Refusals {
+pub(super) struct HelloRefusalLog {
     /// What was logged about each peer, since one that tries again is refused for the same reason.
     /// None stands for another token key.
     logged: Vec<(NodeId, Option<HelloRefusal>)>,
@@ -28,7 +28,7 @@ pub(super) struct Refusals {
     unwelcome_at: BTreeMap<NodeId, HelloRefusal>,
 }
 
-impl Refusals {
+impl HelloRefusalLog {
     /// `peer` and this server have admitted each other.
     pub(super) fn forget(&mut self, peer: NodeId) {
         self.logged.retain(|(node, _)| *node != peer);
@@ -95,7 +95,7 @@ impl Refusals {
     }
 }
 
-impl Shared {
+impl MeshState {
     /// Logs why a connection ended. A refusal is an error in a configuration and is logged once. If
     /// no quorum admits this server, it stops.
     pub(super) async fn report(

@@ -3,7 +3,7 @@
 use super::authority;
 use crate::clock;
 use crate::tls::Identity;
-use crate::tls::trust::{Believed, Callers, Clients, Servers};
+use crate::tls::trust::{Believed, Callers, Clients, ServerVerifier};
 use rustls::client::danger::ServerCertVerifier as _;
 use rustls::pki_types::{ServerName, UnixTime};
 use rustls::server::danger::ClientCertVerifier as _;
@@ -44,7 +44,7 @@ fn a_certificate_is_renewed_daily_and_lasts_sixty_days() {
 fn servers_accept_each_other_when_one_clock_says_1970() {
     let ours = authority(1);
     let server = Identity::server(&ours, Vec::new()).expect("the key is good");
-    let dials = Servers(Believed::Own(ours.clone()));
+    let dials = ServerVerifier(Believed::Own(ours.clone()));
     let listens = Clients {
         believed: Believed::Own(ours),
         callers: Callers::Servers,

@@ -1,7 +1,7 @@
 //! The groups of the key exchange.
 
 use super::authority;
-use crate::tls::trust::{Believed, Servers};
+use crate::tls::trust::{Believed, ServerVerifier};
 use crate::tls::{Acceptor, Connector, Given, Identity, Port};
 use rustls::crypto::CryptoProvider;
 use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
@@ -41,7 +41,7 @@ fn keys_are_exchanged_by_three_groups_and_own_clients_resist_quantum_computers()
             .with_safe_default_protocol_versions()
             .expect("the group is one of TLS 1.3")
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(Servers(Believed::Named(ours))))
+            .with_custom_certificate_verifier(Arc::new(ServerVerifier(Believed::Named(ours))))
             .with_no_client_auth();
         assert_eq!(chosen(Arc::new(client)), is_spoken.then(|| group.name()));
     }

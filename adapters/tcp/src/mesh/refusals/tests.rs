@@ -1,4 +1,4 @@
-use super::Refusals;
+use super::HelloRefusalLog;
 use tenure_core::config::{Config, Member};
 use tenure_core::ids::{ClusterId, NodeId};
 use tenure_core::wire::peer::HelloRefusal;
@@ -16,11 +16,11 @@ fn config(voters: u64, me: u64) -> Config {
     Config::seen_by(NodeId::new(me), shared, membership)
 }
 
-fn refused(at: &[u64], refusal: HelloRefusal) -> Refusals {
+fn refused(at: &[u64], refusal: HelloRefusal) -> HelloRefusalLog {
     let at = at.iter().map(|node| (NodeId::new(*node), refusal));
-    Refusals {
+    HelloRefusalLog {
         unwelcome_at: at.collect(),
-        ..Refusals::default()
+        ..HelloRefusalLog::default()
     }
 }
 
@@ -105,7 +105,7 @@ fn a_newcomer_waits_for_the_news_of_itself_and_for_its_approval() {
 
 #[test]
 fn what_strangers_make_it_log_is_bounded() {
-    let mut refusals = Refusals::default();
+    let mut refusals = HelloRefusalLog::default();
     for node in 0..1000 {
         assert!(refusals.is_news(NodeId::new(node), Some(removed(node))));
     }
