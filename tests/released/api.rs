@@ -22,10 +22,16 @@ const BOUNDS: [&str; 11] = [
 ];
 
 /// Patterns that accept more than the released ones, which come first.
-const WIDER: [(&str, &str); 1] = [(
-    "^[0-9]+(ms|s|m|h|d)?$",
-    r"^([0-9]+|([0-9]+(\.[0-9]+)?(ms|s|m|h|d))+)$",
-)];
+const WIDER: [(&str, &str); 2] = [
+    (
+        "^[0-9]+(ms|s|m|h|d)?$",
+        r"^([0-9]+|([0-9]+(\.[0-9]+)?(ms|s|m|h|d))+)$",
+    ),
+    (
+        "^([0-9]+(ms|s|m|h|d)?|none|connection)$",
+        r"^([0-9]+|([0-9]+(\.[0-9]+)?(ms|s|m|h|d))+|none|connection)$",
+    ),
+];
 
 /// Lists that may have another number of entries than in a release. A set of keys has any number by
 /// RFC 7517, and verifiers choose by `kid`: while the token key is rotated, there are two.

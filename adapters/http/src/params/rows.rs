@@ -39,6 +39,9 @@ const SELECTOR: FieldParser<Selector> =
 const SEQ: FieldParser<RequestSeq> =
     Parsed(values::seq, "expected the number of a request: 1, 2, 3 …");
 
+/// A duration such as `1500`, `90s`, `1m30s` or `1.5h`, or a word for a lock without one.
+const TTL: &str = r"^([0-9]+|([0-9]+(\.[0-9]+)?(ms|s|m|h|d))+|none|connection)$";
+
 /// The schema of typed pairs.
 const PAIRS: &str = r#"{"type": "object", "minProperties": 1, "additionalProperties": {
     "type": "object", "required": ["type", "value"], "additionalProperties": false, "properties": {
@@ -127,7 +130,7 @@ fields! {
     overlap: bool = FLAG, Flag, "true", "Lock each pair by itself, so that sets with a common pair exclude each other.";
     holder: String = By(values::text), Text(HOLDER_BYTES_MAX), "alice",
         "The holder's name, for people. Default: the user, or the client's IP address.";
-    ttl: Lives = Checked(values::lives), Pattern("^([0-9]+(ms|s|m|h|d)?|none|connection)$"), "60s",
+    ttl: Lives = Checked(values::lives), Pattern(TTL), "60s",
         "The time until the lock ends without a renewal: 500 ms to 24 h; default `30s`. `none`: until it is released. `connection`: as long as the client reads this answer.";
     expires: Span = Checked(values::time::<FIXED_MS_MAX>), Time, "7d",
         "Instead of a `ttl`: the lock ends after this time, and needs no renewal.";

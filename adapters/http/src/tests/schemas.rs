@@ -30,3 +30,14 @@ pub(super) fn check(operation: &ApiOperation, status: &str, kind: &str, body: &V
     let wrong: Vec<String> = errors.collect();
     assert!(wrong.is_empty(), "{}: {wrong:?}: {body}", operation.id);
 }
+
+#[test]
+fn the_schema_of_a_ttl_accepts_what_the_server_accepts() {
+    let schema = crate::params::described("ttl").schema();
+    for ttl in ["1500", "60s", "1m30s", "1.5h", "none", "connection"] {
+        assert!(jsonschema::is_valid(&schema, &ttl.into()), "{ttl}");
+    }
+    for ttl in ["", "1m30", "1.h", "never"] {
+        assert!(!jsonschema::is_valid(&schema, &ttl.into()), "{ttl}");
+    }
+}
