@@ -277,3 +277,11 @@ fn no_two_schemas_have_one_name() {
     let mut names = schemas.expect("it has schemas").keys();
     assert_eq!(names.find(|name| name.ends_with(char::is_numeric)), None);
 }
+
+#[test]
+fn reads_of_the_configuration_list_the_parameter_stale() {
+    for path in ["config", "config/history", "members", "users"] {
+        let parameters = &DOCUMENT["paths"][format!("/v1/{path}")]["get"]["parameters"];
+        assert_eq!(parameters[0]["name"], "stale", "{path}");
+    }
+}
