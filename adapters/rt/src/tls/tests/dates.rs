@@ -3,7 +3,7 @@
 use super::authority;
 use crate::clock;
 use crate::tls::Identity;
-use crate::tls::trust::{Believed, Callers, Clients, ServerVerifier};
+use crate::tls::trust::{Believed, Clients, ServerVerifier};
 use rustls::client::danger::ServerCertVerifier as _;
 use rustls::pki_types::{ServerName, UnixTime};
 use rustls::server::danger::ClientCertVerifier as _;
@@ -47,7 +47,7 @@ fn servers_accept_each_other_when_one_clock_says_1970() {
     let dials = ServerVerifier(Believed::Own(ours.clone()));
     let listens = Clients {
         believed: Believed::Own(ours),
-        callers: Callers::Servers,
+        only_servers: true,
     };
     let name = ServerName::try_from("tenure.internal").expect("it is a name");
     let (booted, today) = (Duration::from_secs(20), clock::since_1970());
