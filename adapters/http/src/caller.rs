@@ -2,7 +2,6 @@
 //! and the token of a grant.
 
 use crate::context::{Context, unexpected};
-use crate::credentials::ClientAddress;
 use crate::problem::{Problem, refuse_if};
 use crate::request::{only, single};
 use axum::http::HeaderMap;
@@ -20,12 +19,12 @@ const IDEMPOTENCY_KEY_BYTES_MAX: usize = 255;
 
 /// The session of a request, the number of the request in it, and up to which number the client has
 /// all answers.
-pub(crate) type Numbered = (Option<SessionText>, Option<RequestSeq>, Option<RequestSeq>);
+pub(crate) type SessionNumbers = (Option<SessionText>, Option<RequestSeq>, Option<RequestSeq>);
 
 impl Context {
     /// The client of this request, by which a retry is recognized. Every request proves its
     /// session, since the next one may go to another server.
-    pub(crate) async fn caller(&self, numbered: Numbered) -> Result<Client, Problem> {
+    pub(crate) async fn caller(&self, numbered: SessionNumbers) -> Result<Client, Problem> {
         let client = client_in(self.keyed()?, numbered)?;
         if let (Some(session), ..) = numbered {
             self.prove(session).await?;
@@ -121,12 +120,15 @@ impl Context {
     /// and must be the same request.
     pub(crate) fn holder(&self) -> String {
         let from = self.from().filter(|_| self.principal() == Principal::Local);
-        from.map_or_else(String::new, |ClientAddress(address)| address.to_string())
+        from.map_or_else(String::new, |address| address.to_string())
     }
 }
 
 /// The number of the request in its session, its key, or neither.
-fn client_in(keyed: Client, (session, seq, done_through): Numbered) -> Result<Client, Problem> {
+fn client_in(
+    keyed: Client,
+    (session, seq, done_through): SessionNumbers,
+) -> Result<Client, Problem> {
     let (session, seq) = match (session, seq) {
         (Some(shown), Some(seq)) => (shown.session, seq),
         (None, Some(_)) => {
@@ -174,7 +176,5 @@ fn request_id(key: &[u8]) -> RequestId {
         .chain_update(b"tenure idempotency key 1\0")
         .chain_update(key)
         .finalize();
-    let mut id = [0; 16];
-    id.copy_from_slice(&hash[..16]);
-    RequestId::new(u128::from_be_bytes(id))
+    RequestId::new(u128::from_be_bytes(std::array::from_fn(|at| hash[at])))
 }

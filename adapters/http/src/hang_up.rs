@@ -10,11 +10,11 @@ use hyper_util::rt::TokioIo;
 use std::future::{pending, poll_fn};
 use std::io;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
 use tenure_rt::net::Stream;
-use tenure_rt::select;
 use tenure_rt::sync::watch;
+use tenure_rt::{lock, select};
 
 /// The maximum number of bytes that a client may send after a request that waits. If it sends more,
 /// the connection is closed.
@@ -22,9 +22,9 @@ const AHEAD_BYTES_MAX: usize = 64 << 10;
 
 /// A connection that both hyper and the check for disconnected clients can read.
 #[derive(Clone)]
-pub(crate) struct Socket(Arc<Mutex<Heard>>);
+pub(crate) struct Socket(Arc<Mutex<ReadAheadStream>>);
 
-struct Heard {
+struct ReadAheadStream {
     stream: TokioIo<Stream>,
     /// Bytes that were read by the check, and not yet by hyper.
     ahead: BytesMut,
@@ -34,12 +34,7 @@ impl Socket {
     pub(crate) fn new(stream: Stream) -> Self {
         let stream = TokioIo::new(stream);
         let ahead = BytesMut::new();
-        Self(Arc::new(Mutex::new(Heard { stream, ahead })))
-    }
-
-    fn heard(&self) -> MutexGuard<'_, Heard> {
-        // The buffer is consistent at every step, so a panic while it was locked does no harm.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        Self(Arc::new(Mutex::new(ReadAheadStream { stream, ahead })))
     }
 
     /// Returns when the client has disconnected while one of its requests was `waiting`.
@@ -49,14 +44,14 @@ impl Socket {
                 return pending().await; // the connection is about to end
             }
             select! { biased;
-                () = poll_fn(|context| self.heard().poll_end(context)) => return,
+                () = poll_fn(|context| lock(&self.0).poll_end(context)) => return,
                 _ = waiting.wait_for(|count| *count == 0) => {}
             }
         }
     }
 }
 
-impl Heard {
+impl ReadAheadStream {
     /// Reads ahead until the end of the connection.
     fn poll_end(&mut self, context: &mut Context<'_>) -> Poll<()> {
         while self.ahead.len() < AHEAD_BYTES_MAX {
@@ -78,7 +73,7 @@ impl Read for Socket {
         context: &mut Context<'_>,
         mut buffer: ReadBufCursor<'_>,
     ) -> Poll<io::Result<()>> {
-        let mut heard = self.heard();
+        let mut heard = lock(&self.0);
         if heard.ahead.is_empty() {
             return Pin::new(&mut heard.stream).poll_read(context, buffer);
         }
@@ -94,15 +89,15 @@ impl Write for Socket {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.heard().stream).poll_write(context, bytes)
+        Pin::new(&mut lock(&self.0).stream).poll_write(context, bytes)
     }
 
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.heard().stream).poll_flush(context)
+        Pin::new(&mut lock(&self.0).stream).poll_flush(context)
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.heard().stream).poll_shutdown(context)
+        Pin::new(&mut lock(&self.0).stream).poll_shutdown(context)
     }
 }
 
@@ -118,16 +113,16 @@ impl Count {
     }
 
     /// Counts one more until the result is dropped.
-    pub(crate) fn one_more(&self) -> Counted {
+    pub(crate) fn one_more(&self) -> CountGuard {
         self.0.send_modify(|count| *count += 1);
-        Counted(self.clone())
+        CountGuard(self.clone())
     }
 }
 
 /// Counts as one until it is dropped.
-pub(crate) struct Counted(Count);
+pub(crate) struct CountGuard(Count);
 
-impl Drop for Counted {
+impl Drop for CountGuard {
     fn drop(&mut self) {
         self.0.0.send_modify(|count| *count -= 1);
     }

@@ -2,7 +2,7 @@
 
 use crate::configure::{hash, is_alone, marked};
 use crate::context::{Context, unexpected};
-use crate::document::{documents, labelled, millis};
+use crate::document::{documents, labelled};
 use crate::handlers::users::{RightBody, RuleBody};
 use crate::keys::to_hex;
 use crate::params::{Inspect, requests};
@@ -21,9 +21,10 @@ use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
 use tenure_core::time::ClusterTime;
 use tenure_core::values::Address;
+use tenure_rt::clock::millis;
 
 requests! {
-    Policy { members_min, leader_location, rights, by }
+    PolicyParams { members_min, leader_location, rights, by }
 }
 
 documents! {
@@ -307,14 +308,14 @@ pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> Answered {
 
 pub(crate) async fn show_members(context: Context, fields: Box<Inspect>) -> Answered {
     let is_stale = fields.stale.unwrap_or_default();
-    let (shared, slot, now) = context.look_at_config(is_stale).await?;
+    let (shared, slot, now) = context.read_config(is_stale).await?;
     let body = MembersBody::of(&shared, now);
     Ok(labelled(marked(shared.mark(), slot, &body), is_stale))
 }
 
 pub(crate) async fn show_history(context: Context, fields: Box<Inspect>) -> Answered {
     let is_stale = fields.stale.unwrap_or_default();
-    let (shared, slot, now) = context.look_at_config(is_stale).await?;
+    let (shared, slot, now) = context.read_config(is_stale).await?;
     let body = HistoryBody::of(&shared, now);
     Ok(labelled(marked(shared.mark(), slot, &body), is_stale))
 }
@@ -334,7 +335,7 @@ fn open_member(shared: &Shared) -> Option<&Member> {
 }
 
 /// Changes the settings for the whole cluster.
-pub(crate) async fn change_policy(context: Context, fields: Box<Policy>) -> Answered {
+pub(crate) async fn change_policy(context: Context, fields: Box<PolicyParams>) -> Answered {
     let (members_min, location) = (fields.members_min, fields.leader_location);
     if let Some(enforcement) = fields.rights {
         is_alone("rights", &[members_min.is_some(), location.is_some()])?;

@@ -1,7 +1,7 @@
 //! Requests with which operators take a lock from its holder, or end another client's session.
 
-use crate::context::{Context, refused, unexpected};
-use crate::document::{documents, lossy, ok, texts};
+use crate::context::{Context, respond, unexpected};
+use crate::document::{documents, lossy, texts};
 use crate::params::requests;
 use crate::problem::{Answered, Problem, refuse_if};
 use std::borrow::Cow;
@@ -14,9 +14,9 @@ use tenure_core::node::output::Reply;
 use tenure_core::values::Span;
 
 requests! {
-    Force { fence, reason, by, hard }
-    Revoke { fence, reason, by, after }
-    Kill { reason, by, hard }
+    ForceParams { fence, reason, by, hard }
+    RevokeParams { fence, reason, by, after }
+    KillParams { reason, by, hard }
 }
 
 documents! {
@@ -51,14 +51,14 @@ documents! {
 }
 
 /// Asks a holder for its lock, and gives it time to finish.
-pub(crate) async fn revoke(context: Context, fields: Box<Revoke>) -> Answered {
+pub(crate) async fn revoke(context: Context, fields: Box<RevokeParams>) -> Answered {
     let after_ms = fields.after.map_or(0, Span::ms);
     let cause = (fields.by, fields.reason);
     take(context, fields.fence, Some(after_ms), cause).await
 }
 
 /// Takes a lock from its holder at once.
-pub(crate) async fn force_unlock(context: Context, fields: Box<Force>) -> Answered {
+pub(crate) async fn force_unlock(context: Context, fields: Box<ForceParams>) -> Answered {
     is_hard(fields.hard)?;
     let cause = (fields.by, fields.reason);
     take(context, fields.fence, None, cause).await
@@ -84,18 +84,9 @@ async fn take(
         after_ms,
         cause: cause_of(&context, cause)?,
     });
-    let (answer, slot) = context.decide(context.keyed()?, ask).await?;
-    let Answer::Forced {
-        fence,
-        holder,
-        remaining_ms,
-        hard,
-    } = answer
-    else {
-        return Err(refused(answer, slot));
-    };
-    let body = ForcedBody::of(&key, fence, hard, &holder, remaining_ms, &others);
-    Ok(ok(slot, &body))
+    let decided = context.decide(context.keyed()?, ask).await?;
+    respond!(decided, Answer::Forced { fence, holder, remaining_ms, hard } =>
+        ForcedBody::of(&key, fence, hard, &holder, remaining_ms, &others))
 }
 
 /// The other locks of the same claim, which end with this one.
@@ -111,23 +102,15 @@ async fn others_of(context: &Context, key: &Key, fence: Fence) -> Result<Vec<Key
 }
 
 /// Ends another client's session at once.
-pub(crate) async fn kill(context: Context, fields: Box<Kill>) -> Answered {
+pub(crate) async fn kill(context: Context, fields: Box<KillParams>) -> Answered {
     is_hard(fields.hard)?;
     let ask = Ask::Kill(command::Kill {
         session: context.session()?,
         cause: cause_of(&context, (fields.by, fields.reason))?,
     });
-    let (answer, slot) = context.decide(context.keyed()?, ask).await?;
-    let Answer::Killed {
-        session,
-        identifier,
-        remaining_ms,
-    } = answer
-    else {
-        return Err(refused(answer, slot));
-    };
-    let body = KilledBody::of(session, &identifier, remaining_ms);
-    Ok(ok(slot, &body))
+    let decided = context.decide(context.keyed()?, ask).await?;
+    respond!(decided, Answer::Killed { session, identifier, remaining_ms } =>
+        KilledBody::of(session, &identifier, remaining_ms))
 }
 
 /// Requires `hard=true`, by which the operator confirms that the holder may still believe it has

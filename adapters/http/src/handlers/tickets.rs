@@ -2,7 +2,7 @@
 
 use crate::answers::WaiterBody;
 use crate::caller::has_number;
-use crate::context::{Context, PAGE_DEFAULT, refused, unexpected};
+use crate::context::{Context, PAGE_DEFAULT, respond, unexpected};
 use crate::cursor::Cursors;
 use crate::document::{documents, fence_of, labelled, lossy, ok, ticket_of};
 use crate::params::requests;
@@ -25,7 +25,7 @@ requests! {
     Tickets { prefix, selector, limit, cursor, stale }
     /// The position of a claim in its queue.
     Place { stale, wait, position }
-    Cancel { session, seq, done_through }
+    CancelParams { session, seq, done_through }
 }
 
 documents! {
@@ -139,17 +139,15 @@ pub(crate) async fn show(context: Context, fields: Box<Place>) -> Answered {
 }
 
 /// Cancels a claim.
-pub(crate) async fn cancel(context: Context, fields: Box<Cancel>) -> Answered {
+pub(crate) async fn cancel(context: Context, fields: Box<CancelParams>) -> Answered {
     let ticket = ticket_in(&context)?;
     let numbered = (fields.session, fields.seq, fields.done_through);
     let client = context.caller(numbered).await?;
     if fields.session.is_some() {
         has_number(client)?;
     }
-    match context.decide(client, Ask::Cancel { ticket }).await? {
-        (Answer::Cancelled { ticket }, slot) => Ok(ok(slot, &CancelledBody::of(ticket))),
-        (answer, slot) => Err(refused(answer, slot)),
-    }
+    let decided = context.decide(client, Ask::Cancel { ticket }).await?;
+    respond!(decided, Answer::Cancelled { ticket } => CancelledBody::of(ticket))
 }
 
 fn ticket_in(context: &Context) -> Result<TicketId, Problem> {
