@@ -62,10 +62,10 @@ pub(crate) struct Bench {
           value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub(crate) clients: u32,
     /// Duration of the measurement.
-    #[arg(long, value_name = "SECONDS", default_value_t = 5.0)]
+    #[arg(long, value_name = "SECONDS", default_value_t = 5.0, value_parser = seconds)]
     pub(crate) seconds: f64,
     /// Duration of the warm-up before it.
-    #[arg(long, value_name = "SECONDS", default_value_t = 1.0)]
+    #[arg(long, value_name = "SECONDS", default_value_t = 1.0, value_parser = seconds)]
     pub(crate) warm_up: f64,
     /// Let all clients take the same lock. By default each has its own.
     #[arg(long)]
@@ -105,6 +105,15 @@ pub(crate) struct Bench {
     /// Directory on the disk to measure. The servers' files go into a temporary directory there.
     #[arg(long, value_name = "DIR", default_value = ".")]
     pub(crate) data: PathBuf,
+}
+
+/// Parses a number of seconds that a [`Duration`] can hold.
+fn seconds(text: &str) -> Result<f64, String> {
+    let seconds = text.parse::<f64>().map_err(|error| error.to_string())?;
+    match Duration::try_from_secs_f64(seconds) {
+        Ok(_) => Ok(seconds),
+        Err(_) => Err("expected a number of seconds from 0, such as 2.5".to_owned()),
+    }
 }
 
 /// The result of a bench.

@@ -26,3 +26,18 @@ fn the_cost_of_tls_is_measured() {
         assert!(measured[name].as_u64() > Some(0), "{name}: {measured}");
     }
 }
+
+#[test]
+fn a_time_that_is_no_duration_is_refused() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let data = folder.path().to_str().expect("it is text");
+    for option in ["--seconds", "--warm-up"] {
+        for time in ["-1", "NaN", "inf", "1e30"] {
+            let wrong = format!("{option}={time}");
+            let ended = output(&["bench", "--data", data, &wrong]);
+            let error = String::from_utf8_lossy(&ended.stderr);
+            assert_eq!(ended.status.code(), Some(2), "{wrong}: {error}");
+            assert!(error.contains("expected a number of seconds"), "{error}");
+        }
+    }
+}
