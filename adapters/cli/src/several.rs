@@ -218,15 +218,49 @@ fn leads(dev: &DevServers, member: u16, servers: &[Started], lost_at: Option<Hos
     let after = clock::now().since(lost_at).as_secs_f64();
     let settings = dev.settings(member);
     let http = &settings.member().http;
+    let scheme = if dev.tls { "https" } else { "http" };
     format!(
-        "{leads}, {after:.2} s after the last leader ended.   http {http}   dashboard http://{http}/ui\n"
+        "{leads}, {after:.2} s after the last leader ended.   http {http}   dashboard {scheme}://{http}/ui\n"
     )
 }
 
 fn gone(dev: &DevServers, member: u16, pid: u32) -> String {
     let (servers, port, data) = (dev.count, dev.port, dev.data.display());
+    let tls = if dev.tls { " --tls" } else { "" };
     format!(
-        "Server {member} (pid {pid}) has ended. Restart it:  tenure serve --dev \
+        "Server {member} (pid {pid}) has ended. Restart it:  tenure serve --dev{tls} \
          --servers {servers} --port {port} --data {data} --member {member}\n"
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{DevServers, Started, gone, leads};
+    use tenure_core::time::HostTime;
+
+    #[test]
+    fn the_lines_of_a_failover_fit_servers_with_and_without_tls() {
+        for (tls, options, scheme) in [(false, "--dev", "http"), (true, "--dev --tls", "https")] {
+            let dev = DevServers {
+                data: "dev".into(),
+                port: 7600,
+                count: 3,
+                tls,
+            };
+            let wanted = format!(
+                "Server 2 (pid 7) has ended. Restart it:  \
+                 tenure serve {options} --servers 3 --port 7600 --data dev --member 2\n"
+            );
+            assert_eq!(gone(&dev, 2, 7), wanted);
+            let servers = [Started {
+                pid: 6,
+                stdin: None,
+            }];
+            let line =
+                tenure_rt::block_on(async { leads(&dev, 1, &servers, Some(HostTime::ZERO)) });
+            let line = line.expect("there is a runtime");
+            let wanted = format!("dashboard {scheme}://127.0.0.1:7600/ui\n");
+            assert!(line.ends_with(&wanted), "{line}");
+        }
+    }
 }
