@@ -100,11 +100,11 @@ impl Connections {
             return;
         };
         let took = now.since(waiting.since).as_secs_f64();
-        if waiting.leaves && !is_last(&reply) {
-            caller.waiting.remove(&tag.request);
-        } else if is_last(&reply) {
+        if is_last(&reply) {
             waiting.measured.observe(took);
             self.metrics.refused(&reply);
+            caller.waiting.remove(&tag.request);
+        } else if waiting.leaves {
             caller.waiting.remove(&tag.request);
         } else if !waiting.may_take_long {
             waiting.measured.observe(took);

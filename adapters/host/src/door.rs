@@ -99,7 +99,7 @@ pub struct NodeSender {
 }
 
 impl NodeSender {
-    /// Makes a door, and the inbox of its host.
+    /// Makes a sender, and the inbox of its host.
     pub fn new() -> (Self, Inbox) {
         let (peers, from_peers) = mpsc::channel(PEER_QUEUE);
         let (callers, from_callers) = mpsc::channel(CALLER_QUEUE);

@@ -469,7 +469,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
             event = self.snapshots.ended() => self.event = Some(event),
             told = self.inbox.peers.recv() => match told {
                 Some(told) => self.from_peers.push(told),
-                // All doors were dropped, so no further input can arrive.
+                // All senders were dropped, so no further input can arrive.
                 None => self.stopping = true,
             },
             told = self.inbox.callers.recv() => self.from_callers.extend(told),

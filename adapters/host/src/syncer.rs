@@ -77,7 +77,7 @@ impl<G: Group> Syncer<G> {
         through: Option<RecordNo>,
     ) -> io::Result<Option<RecordNo>> {
         assert!(self.is_idle(), "one group is synced at a time");
-        let syncing: Syncing = match (group.pace(), self.mode, self.recent.is_slow()) {
+        let syncing: Syncing = match (group.pace(), self.mode, self.recent.is_slow) {
             (Some(pace), ..) => Box::pin(async move {
                 clock::sleep(pace).await;
                 timed(group)
@@ -167,7 +167,7 @@ fn start_thread<G: Group>() -> io::Result<mpsc::SyncSender<Job<G>>> {
 struct Recent {
     durations: Vec<Duration>,
     next: usize,
-    slow: bool,
+    is_slow: bool,
 }
 
 impl Recent {
@@ -191,12 +191,8 @@ impl Recent {
         sorted.sort_unstable();
         let place = (sorted.len() * 99).div_ceil(100).saturating_sub(1);
         let p99 = sorted.get(place).copied().unwrap_or_default();
-        let limit = if self.slow { FAST } else { SLOW };
-        self.slow = p99 > limit;
-    }
-
-    const fn is_slow(&self) -> bool {
-        self.slow
+        let limit = if self.is_slow { FAST } else { SLOW };
+        self.is_slow = p99 > limit;
     }
 }
 
@@ -211,19 +207,19 @@ mod tests {
         for _ in 0..RECENT {
             recent.note(Duration::from_micros(30));
         }
-        assert!(!recent.is_slow());
+        assert!(!recent.is_slow);
         for _ in 0..RECENT {
             recent.note(Duration::from_micros(900));
         }
-        assert!(recent.is_slow());
+        assert!(recent.is_slow);
         for _ in 0..RECENT {
             recent.note(Duration::from_micros(170));
         }
-        assert!(recent.is_slow(), "between the limits nothing changes");
+        assert!(recent.is_slow, "between the limits nothing changes");
         for _ in 0..RECENT {
             recent.note(Duration::from_micros(100));
         }
-        assert!(!recent.is_slow());
+        assert!(!recent.is_slow);
     }
 
     #[test]
@@ -232,7 +228,7 @@ mod tests {
         for turn in 0..10 * RECENT {
             let slow = turn % RECENT == 7;
             recent.note(Duration::from_micros(if slow { 5_000 } else { 30 }));
-            assert!(turn < RECENT || !recent.is_slow());
+            assert!(turn < RECENT || !recent.is_slow);
         }
     }
 }
