@@ -31,7 +31,7 @@ use tenure_core::time::HostTime;
 use tenure_core::token::ApiKey;
 use tenure_rt::net::Dialer;
 use tenure_rt::sync::mpsc;
-use tenure_rt::{block_on, clock, spawn};
+use tenure_rt::{JoinHandle, block_on, clock, spawn};
 use usage::Usage;
 
 /// How the clients of a run reach the servers.
@@ -226,11 +226,7 @@ async fn count_at(bench: &Bench, target: Target, own: Option<&Own>) -> Result<Co
     let took = clock::now().since(begin);
     let usage = usage()?.since(&before);
 
-    let mut samples = Samples::default();
-    for client in clients {
-        samples.add(client.await.map_err(Exit::system)?.map_err(no_service)?);
-    }
-    samples.sort();
+    let samples = Samples::sorted(results(clients).await?);
     Ok(Counted {
         took,
         samples,
@@ -300,6 +296,15 @@ async fn client(
         }
     }
     Ok(samples)
+}
+
+/// Waits for these clients to end. The first error ends the wait.
+async fn results<T>(clients: Vec<JoinHandle<io::Result<T>>>) -> Result<Vec<T>, Exit> {
+    let mut all = Vec::new();
+    for client in clients {
+        all.push(client.await.map_err(Exit::system)?.map_err(no_service)?);
+    }
+    Ok(all)
 }
 
 async fn resolve(endpoints: &[String]) -> Result<Vec<SocketAddr>, Exit> {

@@ -4,7 +4,7 @@
 use crate::args::{
     ADVANCED, Output, Proved, Service, Share, Trial, Ttl, View, duration, name, part, ttl,
 };
-use crate::exit::{Code, Exit};
+use crate::exit::Exit;
 use crate::print::{self, line};
 use crate::verbs::{explained, not_acquired, proved, service};
 use clap::Args;
@@ -72,7 +72,7 @@ pub(crate) async fn renew(renew: &Renew) -> Result<(), Exit> {
     if let Some(mode) = renew.share.mode() {
         let key = renew.grant.name.clone();
         let parts = [&[Part { key, mode }], &*renew.and].concat();
-        let parts = Parts::new(parts).map_err(|error| Exit::new(Code::Usage, error))?;
+        let parts = Parts::new(parts).map_err(Exit::usage)?;
         return convert(renew, &client, proof, parts).await;
     }
     let ttl = match renew.ttl {
@@ -80,7 +80,7 @@ pub(crate) async fn renew(renew: &Renew) -> Result<(), Exit> {
         Some(Ttl::Lease(ttl)) => Some(ttl),
         Some(Ttl::None) => {
             let why = "a renewal needs a ttl: release the lock, and take it again with --ttl none";
-            return Err(Exit::new(Code::Usage, why));
+            return Err(Exit::usage(why));
         }
     };
     if renew.trial.explain {

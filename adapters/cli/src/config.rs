@@ -1,7 +1,7 @@
 //! `config` and `zone`: the configuration that all servers share.
 
 use crate::args::{ConfigVerb, Edit, Output, Service, View, ZoneSet};
-use crate::exit::{Code, Exit};
+use crate::exit::Exit;
 use crate::print::{self, age, joined, list, word};
 use crate::table::Table;
 use crate::verbs::who;
@@ -46,7 +46,7 @@ pub(crate) fn pairs<'a>(settings: &'a [String]) -> Result<Vec<(&'a str, &'a str)
     let pair = |setting: &'a String| {
         let is_secret = may_be_secret(setting);
         let shown = if is_secret { "…" } else { setting };
-        let wrong = || Exit::new(Code::Usage, format!("{shown}: expected NAME=VALUE"));
+        let wrong = || Exit::usage(format!("{shown}: expected NAME=VALUE"));
         setting.split_once('=').ok_or_else(wrong)
     };
     settings.iter().map(pair).collect()

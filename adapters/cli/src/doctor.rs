@@ -6,7 +6,7 @@
 //! them.
 
 use crate::args::{Output, View};
-use crate::exit::{Code, Exit};
+use crate::exit::Exit;
 use crate::print::{line, text};
 use crate::table::{Tone, paint};
 use clap::Args;
@@ -119,10 +119,7 @@ pub(crate) async fn doctor(doctor: &Doctor) -> Result<(), Exit> {
     let count = |state| checks.iter().filter(|check| check.state == state).count();
     match (count(State::Wrong), count(State::Odd)) {
         (0, 0) => Ok(()),
-        (wrong, odd) => Err(Exit::new(
-            Code::Refused,
-            format!("errors: {wrong}, warnings: {odd}"),
-        )),
+        (wrong, odd) => Err(Exit::refused(format!("errors: {wrong}, warnings: {odd}"))),
     }
 }
 

@@ -51,6 +51,21 @@ impl Exit {
         }
     }
 
+    /// A request that the service refused.
+    pub(crate) fn refused(message: impl fmt::Display) -> Self {
+        Self::new(Code::Refused, message)
+    }
+
+    /// Invalid arguments.
+    pub(crate) fn usage(message: impl fmt::Display) -> Self {
+        Self::new(Code::Usage, message)
+    }
+
+    /// A wrong configuration.
+    pub(crate) fn config(message: impl fmt::Display) -> Self {
+        Self::new(Code::Config, message)
+    }
+
     /// A failure of the system, such as a system call that failed.
     pub(crate) fn system(message: impl fmt::Display) -> Self {
         Self::new(Code::System, message)

@@ -1,7 +1,7 @@
 //! `revoke`, `force-unlock`, `kill`: an operator takes locks from their holders.
 
 use crate::args::{Output, Trial, View, duration, name, number, session};
-use crate::exit::{Code, Exit};
+use crate::exit::Exit;
 use crate::print;
 use crate::shown;
 use crate::verbs::{explained, service, who, with_holders};
@@ -98,7 +98,7 @@ pub(crate) async fn take(taking: &Taking, after_ms: Option<u64>) -> Result<(), E
     }
     let forced = client.force_unlock(force).await;
     let forced = forced.map_err(|error| match error.is(codes::NOT_LEASED) {
-        true => Exit::new(Code::Refused, format!("{error}: use `tenure force-unlock`")),
+        true => Exit::refused(format!("{error}: use `tenure force-unlock`")),
         false => with_holders(&error),
     })?;
     print::forced(&taking.name, &others, &forced, after_ms, output)

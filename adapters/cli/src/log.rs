@@ -2,7 +2,7 @@
 //!
 //! This is not the JSON format of `tracing-subscriber`, which cannot add a field to every event.
 
-use crate::exit::{Code, Exit};
+use crate::exit::Exit;
 use clap::ValueEnum;
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -45,7 +45,7 @@ static IS_QUIET: AtomicBool = AtomicBool::new(false);
 pub(crate) fn begin(format: LogFormat, default: &str) -> Result<(), Exit> {
     let said = std::env::var_os(filter::VARIABLE).unwrap_or_default();
     let filter = filter::parse(&said.to_string_lossy(), default);
-    let filter = filter.map_err(|error| Exit::new(Code::Usage, error))?;
+    let filter = filter.map_err(Exit::usage)?;
     messages::begin(left_out)?;
     std::panic::set_hook(Box::new(panicked));
     let log = tracing_subscriber::fmt()

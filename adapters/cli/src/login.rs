@@ -10,7 +10,6 @@ use std::fs::{self, OpenOptions};
 use std::io::{self, IsTerminal as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
-use tenure_client::api_key_in;
 use tenure_core::values::{Address, bare};
 use tenure_rt::net::{Dialer, OnLoopback};
 use tenure_rt::tls::{AuthorityId, Connector};
@@ -59,14 +58,6 @@ fn folder() -> Option<PathBuf> {
     config.map(|config| config.join("tenure"))
 }
 
-/// Returns the API key itself, or reads it from the file named after an `@`.
-pub(crate) fn key_of(said: &str) -> io::Result<String> {
-    let Some(file) = said.strip_prefix('@') else {
-        return Ok(said.to_owned());
-    };
-    api_key_in(Path::new(file))
-}
-
 /// The identifier of the certificate authority of the cluster that issued this API key.
 pub(crate) fn cluster_of(api_key: &str) -> Option<&str> {
     let (_, authority) = api_key.strip_prefix("tnr_")?.split_once('_')?;
@@ -85,11 +76,11 @@ pub(crate) async fn login(login: &LogIn) -> Result<(), Exit> {
     let at = login.at.to_string();
     let folder = folder().ok_or_else(|| {
         let what = "neither HOME nor XDG_CONFIG_HOME is set: use TENURE_API_KEY";
-        Exit::new(Code::Config, what)
+        Exit::config(what)
     })?;
     let api_key = ask_for_key()?;
     let known = cluster_of(&api_key).and_then(dialer_to);
-    let (_, dialer) = known.ok_or_else(|| Exit::new(Code::Usage, NO_API_KEY))?;
+    let (_, dialer) = known.ok_or_else(|| Exit::usage(NO_API_KEY))?;
     let ask = |path| Ask {
         api_key: Some(&api_key),
         ..Ask::get(path)
@@ -100,7 +91,7 @@ pub(crate) async fn login(login: &LogIn) -> Result<(), Exit> {
         if status != 200 {
             let why = answer["detail"].as_str();
             let why = why.unwrap_or("it refuses the API key");
-            return Err(Exit::new(Code::Refused, format!("{at}: {why}")));
+            return Err(Exit::refused(format!("{at}: {why}")));
         }
         Ok(answer)
     };

@@ -3,7 +3,7 @@
 use crate::args::{Edit, MemberVerb, One, Output, Service, View};
 use crate::cluster::Servers;
 use crate::config::{MEMBER, ask, change, member_row, pairs, print_change, text};
-use crate::exit::{Code, Exit};
+use crate::exit::Exit;
 use crate::print::{self, list};
 use crate::table::Table;
 use crate::way;
@@ -153,7 +153,7 @@ async fn new_leader(
     };
     while !is_done(now) {
         if clock::now() >= deadline {
-            return Err(Exit::new(Code::Refused, stays(to, now)));
+            return Err(Exit::refused(stays(to, now)));
         }
         clock::sleep(LOOK_EVERY).await;
         now = leader(service).await?;

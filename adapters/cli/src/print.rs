@@ -127,7 +127,7 @@ pub(crate) fn explained(explained: &Explained, output: Output) -> Result<(), Exi
     }
     if let Some(no) = no {
         let why = format!("it would be refused: {}{}", no.text, holders(by));
-        return Err(Exit::new(Code::Refused, why));
+        return Err(Exit::refused(why));
     }
     if output == Output::Json {
         return Ok(());

@@ -3,10 +3,11 @@
 use crate::args::{DEFAULT_ENDPOINTS, Serve};
 use crate::exit::{Code, Exit};
 use crate::log;
+use crate::login::Login;
 use crate::print::joined;
 use crate::several::{self, DevServers};
-use crate::way;
 use std::io::Write as _;
+use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -15,7 +16,7 @@ use tenure_core::values::{Address, Invitation};
 use tenure_core::wire::peer::HelloRefusal;
 use tenure_rt::signal::StopSignals;
 use tenure_rt::sync::{Notify, watch};
-use tenure_rt::{block_on, clock, select, spawn};
+use tenure_rt::{block_on, clock, lock, select, spawn};
 use tenure_server::settings::path_in;
 use tenure_server::{
     Counting, FoundingError, HostError, Join, JoinError, Origin, Proof, Server, Settings,
@@ -40,9 +41,8 @@ fn run_logged(serve: &Serve) -> Result<(), Exit> {
     loop {
         // Each start has its own runtime, which closes everything that the previous start had open.
         let served = one(serve, &settings, banner.take(), parent.as_deref(), patience);
-        match block_on(served)?? {
-            Ended::Asked => return Ok(()),
-            Ended::Role => {}
+        if block_on(served)??.is_break() {
+            return Ok(());
         }
         settings = settings.again();
         patience = AGAIN_PATIENCE;
@@ -53,17 +53,8 @@ fn run_logged(serve: &Serve) -> Result<(), Exit> {
 const AGAIN_PATIENCE: Duration = Duration::from_secs(5);
 const AGAIN_PAUSE: Duration = Duration::from_millis(20);
 
-/// Why a server ended without an error.
-enum Ended {
-    /// An operator or a signal stopped it.
-    Asked,
-    /// Its role has changed. It is opened again at once, without an operator.
-    Role,
-}
-
 /// The settings according to the arguments, and the text to print once the server runs.
 fn settings(serve: &Serve) -> Result<(Settings, Option<String>), Exit> {
-    let config = |error: String| Exit::new(Code::Config, error);
     for (flag, path) in [
         ("--config", &serve.config),
         ("--data", &serve.data),
@@ -78,14 +69,13 @@ fn settings(serve: &Serve) -> Result<(Settings, Option<String>), Exit> {
         let origin = origin(serve)?;
         let token_key = token_key(serve, &data, &origin)?;
         let at = (listen, serve.advertise.as_deref());
-        let mut settings = Settings::at(at, origin, data, token_key).map_err(config)?;
+        let mut settings = Settings::at(at, origin, data, token_key).map_err(Exit::config)?;
         settings.names.clone_from(&serve.names);
         let founded = serve.bootstrap.then(|| founded(&settings));
         return Ok((settings, founded));
     }
     if let Some(path) = &serve.config {
-        let settings = Settings::load(path);
-        let mut settings = settings.map_err(|error| config(error.to_string()))?;
+        let mut settings = Settings::load(path).map_err(Exit::config)?;
         if serve.bootstrap {
             let founds = settings.bootstrap();
             founds.map_err(Exit::about(Code::Config, path.display()))?;
@@ -94,7 +84,7 @@ fn settings(serve: &Serve) -> Result<(Settings, Option<String>), Exit> {
     }
     if !serve.dev {
         let what = "add --dev for a development server, or --config FILE for a member of a cluster";
-        return Err(Exit::new(Code::Usage, what));
+        return Err(Exit::usage(what));
     }
     let dev = DevServers::of(serve);
     let Some(member) = serve.member else {
@@ -106,7 +96,7 @@ fn settings(serve: &Serve) -> Result<(Settings, Option<String>), Exit> {
     let servers = serve.servers;
     if member == 0 || member > servers {
         let message = format!("--member {member}: expected a number from 1 to {servers}");
-        return Err(config(message));
+        return Err(Exit::config(message));
     }
     let settings = dev.settings(member);
     let name = format!("development server {member} of {servers}");
@@ -121,7 +111,7 @@ fn token_key(serve: &Serve, data: &Path, origin: &Origin) -> Result<TokenKey, Ex
         (Some(file), _) => Ok(TokenKey::Shared(file.clone())),
         (None, Origin::Join(join)) if join.needs_key(data) => {
             let what = "--join needs --token-key FILE: copy this file from another member";
-            Err(Exit::new(Code::Usage, what))
+            Err(Exit::usage(what))
         }
         (None, _) => Ok(TokenKey::own(data)),
     }
@@ -152,7 +142,7 @@ fn invitation(said: &str) -> Result<Proof, Exit> {
     }
     let what = "--invite: not an invitation: `tenure member invite` prints one, tnr_…_…";
     let invitation = Invitation::parse(said).map(Proof::Invitation);
-    invitation.ok_or_else(|| Exit::new(Code::Usage, what))
+    invitation.ok_or_else(|| Exit::usage(what))
 }
 
 /// The next step for an operator who has founded a cluster.
@@ -163,15 +153,17 @@ fn founded(settings: &Settings) -> String {
     )
 }
 
-/// Runs one server until it ends. `patience` is how long its addresses may still be in use.
+/// Runs one server until an operator or a signal stops it, or until its role changes. In the second
+/// case it continues: it is opened again at once. `patience` is how long its addresses may still be
+/// in use.
 async fn one(
     serve: &Serve,
     settings: &Settings,
     banner: Option<String>,
     parent: Option<&Parent>,
     patience: Duration,
-) -> Result<Ended, Exit> {
-    log::name(settings.member().node);
+) -> Result<ControlFlow<()>, Exit> {
+    log::name(settings.member.node);
     let mut stop = StopSignals::listen()?;
     let mut asked = std::pin::pin!(async {
         select! { biased;
@@ -181,7 +173,7 @@ async fn one(
     });
     let server = select! { biased;
         started = start(settings, patience) => started.map_err(|error| not_started(serve, error))?,
-        () = &mut asked => return Ok(Ended::Asked),
+        () = &mut asked => return Ok(ControlFlow::Break(())),
     };
     log::name(server.id()); // a server that has just joined knows its number now
     if let Some(banner) = banner.filter(|_| serve.dev || server.has_tls()) {
@@ -190,7 +182,7 @@ async fn one(
     let sender = server.sender();
     if let Some(parent) = parent {
         drop(spawn(report(server.status())));
-        parent.count(server.counting());
+        *lock(&parent.counting) = Some(server.counting());
     }
     let mut run = std::pin::pin!(server.run());
     let (ended, was_asked) = select! { biased;
@@ -201,11 +193,11 @@ async fn one(
         }
     };
     match ended {
-        Ok(()) => Ok(Ended::Asked),
-        Err(HostError::Halt(Halt::Role { .. })) if was_asked => Ok(Ended::Asked),
+        Ok(()) => Ok(ControlFlow::Break(())),
+        Err(HostError::Halt(Halt::Role { .. })) if was_asked => Ok(ControlFlow::Break(())),
         Err(HostError::Halt(Halt::Role { epoch })) => {
             tracing::info!(%epoch, "the role of this server has changed: it restarts itself");
-            Ok(Ended::Role)
+            Ok(ControlFlow::Continue(()))
         }
         Err(error) => Err(stopped(error)),
     }
@@ -239,7 +231,7 @@ impl Parent {
         std::thread::spawn(move || {
             // The thread ends with the parent process, in whatever way that ends.
             for line in std::io::stdin().lines().map_while(Result::ok) {
-                let counting = shared.counting.lock().ok().and_then(|known| known.clone());
+                let counting = lock(&shared.counting).clone();
                 if let Some(counting) = counting.filter(|_| line == "counters") {
                     print(&counters(&counting));
                 }
@@ -247,13 +239,6 @@ impl Parent {
             shared.gone.notify_one();
         });
         parent
-    }
-
-    /// Reports the counters of this disk to the parent process from now on.
-    fn count(&self, counting: Counting) {
-        if let Ok(mut known) = self.counting.lock() {
-            *known = Some(counting);
-        }
     }
 
     /// Waits until the parent process has ended. Without a parent this waits forever.
@@ -357,7 +342,7 @@ fn counters(counting: &Counting) -> String {
 
 fn banner(name: &str, settings: &Settings) -> String {
     let (version, data) = (env!("CARGO_PKG_VERSION"), settings.data.display());
-    let (native, http) = (&settings.member().client, &settings.member().http);
+    let (native, http) = (&settings.member.client, &settings.member.http);
     if settings.tls {
         return format!(
             "Tenure {version}, {name}. Loopback only, with TLS. Data: {data}\n  \
@@ -384,7 +369,8 @@ pub(crate) fn with_root(data: &Path) -> String {
 /// default.
 pub(crate) fn endpoints(native: &[&String]) -> String {
     let is_usual = |at: &&String| DEFAULT_ENDPOINTS.split(',').any(|usual| usual == *at);
-    if native.iter().any(is_usual) && !way::is_elsewhere() {
+    // With a saved login, commands without `--endpoints` go to its cluster.
+    if native.iter().any(is_usual) && !matches!(Login::saved(), Ok(Some(_))) {
         return String::new();
     }
     let all = joined(native, ",");

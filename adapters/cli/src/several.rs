@@ -117,8 +117,7 @@ pub(crate) fn run(serve: &Serve) -> Result<(), Exit> {
 /// Checks whether the ports are free. Otherwise each server would report it, after the banner.
 fn look_for_others(dev: &DevServers) -> Result<(), Exit> {
     for member in 1..=dev.count {
-        let settings = dev.settings(member);
-        let own = settings.member();
+        let own = dev.settings(member).member;
         for address in [&own.http, &own.client, &own.peer] {
             let in_use = |error| Exit::system(format!("{address}: {error}; {IN_THE_WAY}"));
             TcpListener::bind(address).map_err(in_use)?;
@@ -197,15 +196,15 @@ fn banner(dev: &DevServers, servers: &[Started]) -> String {
         "Tenure {version}, {count} development servers. Loopback only, {tls}. Data: {data}\n"
     );
     let all: Vec<Settings> = (1..=count).map(|member| dev.settings(member)).collect();
-    for (one, Started { pid, .. }) in all.iter().map(Settings::member).zip(servers) {
+    for (one, Started { pid, .. }) in all.iter().map(|one| &one.member).zip(servers) {
         let (member, http, native) = (one.node.get(), &one.http, &one.client);
         text += &format!("  server {member}   pid {pid}   http {http}   native {native}\n");
     }
-    let native: Vec<&String> = all.iter().map(|one| &one.member().client).collect();
+    let native: Vec<&String> = all.iter().map(|one| &one.member.client).collect();
     if dev.tls {
         return text + &with_root(&dev.data) + &endpoints(&native);
     }
-    let http = &all[0].member().http;
+    let http = &all[0].member.http;
     text + &format!("  dashboard http://{http}/ui\n") + &curl(http) + &endpoints(&native)
 }
 
@@ -216,8 +215,7 @@ fn leads(dev: &DevServers, member: u16, servers: &[Started], lost_at: Option<Hos
         return format!("{leads}. To see a failover, kill it:  kill -9 {pid}\n");
     };
     let after = clock::now().since(lost_at).as_secs_f64();
-    let settings = dev.settings(member);
-    let http = &settings.member().http;
+    let http = dev.settings(member).member.http;
     let scheme = if dev.tls { "https" } else { "http" };
     format!(
         "{leads}, {after:.2} s after the last leader ended.   http {http}   dashboard {scheme}://{http}/ui\n"

@@ -3,7 +3,7 @@
 
 use crate::args::{Service, path};
 use crate::cluster::{Servers, Status};
-use crate::exit::{Code, Exit};
+use crate::exit::Exit;
 use crate::print::{self, list};
 use crate::web;
 use clap::Args;
@@ -45,18 +45,17 @@ pub(crate) struct TokenKey {
 }
 
 pub(crate) async fn token_key(words: &TokenKey) -> Result<(), Exit> {
-    let config = |error| Exit::new(Code::Config, error);
     let step = match (words.add, words.swap, words.drop) {
         (true, ..) => Step::Add,
         (_, true, _) => Step::Swap,
         (.., true) => Step::Drop,
-        _ => return key::make(&words.file).map(drop).map_err(config),
+        _ => return key::make(&words.file).map(drop).map_err(Exit::config),
     };
-    let next = step.check(&words.file).map_err(config)?;
+    let next = step.check(&words.file).map_err(Exit::config)?;
     if let Some(name) = next.as_ref().filter(|_| !words.lose_locks) {
         are_ready(step, name, &words.service).await?;
     }
-    step.take(&words.file).map_err(config)?;
+    step.take(&words.file).map_err(Exit::config)?;
     print::line(done(step, next.is_some()))
 }
 
@@ -82,7 +81,7 @@ const fn done(step: Step, has_changed: bool) -> &'static str {
 async fn are_ready(step: Step, name: &str, service: &Service) -> Result<(), Exit> {
     let refused = |why: String| {
         let risk = "--lose-locks skips this check, and clients may lose their locks";
-        Exit::new(Code::Refused, format!("the key stays: {why}. {risk}"))
+        Exit::refused(format!("the key stays: {why}. {risk}"))
     };
     let unasked = |exit: Exit| refused(format!("the servers can't be asked ({})", exit.message));
     let asked = async { Servers::ask(&web::addresses(service).await?).await };

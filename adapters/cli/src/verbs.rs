@@ -141,7 +141,7 @@ pub(crate) async fn explained(client: &Client, ask: Ask, output: Output) -> Resu
 pub(crate) fn proved(grant: &Proved, service: &Service) -> Result<(Client, Proof), Exit> {
     if grant.token.key.is_some() && grant.key.is_none() {
         let why = "the token is bound to a key: add --key FILE";
-        return Err(Exit::new(Code::Usage, why));
+        return Err(Exit::usage(why));
     }
     let client = Client::connect(options(service, grant.key.as_ref()))?;
     let proof = Proof::by_text(grant.name.clone(), grant.token);
@@ -259,11 +259,10 @@ pub(crate) fn holders(by: &[Blocker]) -> String {
 
 /// The error for any other request.
 fn refused(error: &Error) -> Exit {
-    let is_usage = USAGE.iter().any(|code| error.is(*code));
     let code = match error {
         _ if error.is_no_service() => Code::NoService,
         Error::Key(_) | Error::Options(_) | Error::Failed(Failed::Invalid(_)) => Code::Usage,
-        _ if is_usage => Code::Usage,
+        _ if USAGE.iter().any(|code| error.is(*code)) => Code::Usage,
         _ => Code::Refused,
     };
     let message = match error.is(codes::BAD_PROOF) {

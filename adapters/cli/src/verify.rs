@@ -3,7 +3,7 @@
 
 use crate::args::{Output, Service, View, name, number, token};
 use crate::config::text;
-use crate::exit::{Code, Exit};
+use crate::exit::Exit;
 use crate::print::{line, word};
 use crate::verbs::service;
 use crate::web::{self, escaped};
@@ -58,9 +58,7 @@ pub(crate) async fn verify(verify: &Verify) -> Result<(), Exit> {
     let path = format!("locks/{}:verify", escaped(&verify.name.to_string()));
     let path = web::in_zone(&verify.view.service, &path);
     let mut form = vec![(grant.0, grant.1.as_str())];
-    if verify.receipt {
-        form.push(("receipt", "true"));
-    }
+    form.extend(verify.receipt.then_some(("receipt", "true")));
     let verdict = web::post(&verify.view.service, &path, &form).await?;
     match (verdict["held"] == true, verify.view.output) {
         (_, Output::Json) => line(&verdict)?,
@@ -77,7 +75,7 @@ pub(crate) async fn verify(verify: &Verify) -> Result<(), Exit> {
     };
     let (name, fence) = (&verify.name, &verdict["fence"]);
     let why = format!("{name} is not held under fence {fence}: {now}");
-    Err(Exit::new(Code::Refused, why))
+    Err(Exit::refused(why))
 }
 
 pub(crate) async fn gate(gate: &Gate) -> Result<(), Exit> {

@@ -10,6 +10,7 @@ use tenure_client::{Options, api_key_in};
 use tenure_core::values::{Address, bare};
 use tenure_rt::net::Dialer;
 use tenure_server::Root;
+use tenure_server::settings::is_loopback;
 
 /// The variable with the API key, or with `@` and the name of a file that contains it.
 const API_KEY: &str = "TENURE_API_KEY";
@@ -69,13 +70,14 @@ fn as_root(root: &Path) -> Result<Way, Exit> {
 }
 
 fn as_user(said: &[String]) -> Result<Way, Exit> {
-    let wrong = |error: String| Exit::new(Code::Config, error);
     let given = std::env::var(API_KEY).ok();
     let given = given.as_deref().map(bare).filter(|key| !key.is_empty());
-    let saved = Login::saved().map_err(wrong)?;
+    let file = given.and_then(|key| key.strip_prefix('@')).map(Path::new);
+    let saved = Login::saved().map_err(Exit::config)?;
     let login = match given {
         Some(key) => {
-            let api_key = login::key_of(key).map_err(Exit::about(Code::Config, API_KEY))?;
+            let api_key = file.map_or_else(|| Ok(key.to_owned()), api_key_in);
+            let api_key = api_key.map_err(Exit::about(Code::Config, API_KEY))?;
             let same = saved
                 .filter(|login| login::cluster_of(&login.api_key) == login::cluster_of(&api_key));
             let endpoints = same.map_or_else(Vec::new, |login| login.endpoints);
@@ -83,6 +85,7 @@ fn as_user(said: &[String]) -> Result<Way, Exit> {
         }
         // A server on this machine is probably one of `tenure serve --dev`, which needs no login.
         None => {
+            let is_here = |at: &str| Address::parse(at).is_ok_and(|at| is_loopback(&at));
             let is_for = |login: &Login, at: &String| !is_here(at) || login.endpoints.contains(at);
             match saved.filter(|login| said.iter().all(|at| is_for(login, at))) {
                 Some(login) => login,
@@ -91,8 +94,8 @@ fn as_user(said: &[String]) -> Result<Way, Exit> {
         }
     };
     let known = login::cluster_of(&login.api_key).and_then(login::dialer_to);
-    let (authority, dialer) = known.ok_or_else(|| wrong(format!("{API_KEY}: {NO_API_KEY}")))?;
-    let file = given.and_then(|key| key.strip_prefix('@'));
+    let (authority, dialer) =
+        known.ok_or_else(|| Exit::config(format!("{API_KEY}: {NO_API_KEY}")))?;
     Ok(Way {
         dialer,
         is_root: false,
@@ -101,17 +104,6 @@ fn as_user(said: &[String]) -> Result<Way, Exit> {
         api_key_file: file.map(PathBuf::from),
         endpoints: login.endpoints,
     })
-}
-
-fn is_here(endpoint: &str) -> bool {
-    let address = Address::parse(endpoint);
-    address.is_ok_and(|at| at.host() == "localhost" || at.ip().is_some_and(|ip| ip.is_loopback()))
-}
-
-/// Whether commands without `--endpoints` go to the cluster of a saved login, and not to `tenure
-/// serve --dev`.
-pub(crate) fn is_elsewhere() -> bool {
-    matches!(Login::saved(), Ok(Some(_)))
 }
 
 /// Whether this process is an operator with the token key.

@@ -1,6 +1,7 @@
 //! HTTP requests of operators, each on its own connection, to a server that answers.
 
 use crate::args::Service;
+use crate::config::text;
 use crate::exit::{Code, Exit};
 use crate::{print, reach, verbs, way};
 use serde_json::Value;
@@ -85,20 +86,17 @@ pub(crate) async fn addresses(service: &Service) -> Result<Vec<String>, Exit> {
     };
     let told = servers.servers.into_iter().map(|server| server.http);
     // Servers that have moved may report their old addresses until an operator corrects them.
-    let usual = endpoints.iter().filter_map(|at| usual_http(at));
+    // With the usual ports, that for HTTP is one below the native endpoint.
+    let usual = endpoints
+        .iter()
+        .filter_map(|at| Address::parse(at).ok()?.below());
     let mut addresses: Vec<String> = Vec::new();
-    for address in told.chain(usual) {
+    for address in told.chain(usual.map(String::from)) {
         if !addresses.contains(&address) {
             addresses.push(address);
         }
     }
     Ok(addresses)
-}
-
-/// The HTTP address of a server with this native endpoint, if it uses the usual ports.
-fn usual_http(endpoint: &str) -> Option<String> {
-    let address = Address::parse(endpoint).ok()?;
-    address.below().map(String::from)
 }
 
 /// Sorts the servers that answer to the front. A process that hangs accepts connections but does
@@ -165,19 +163,15 @@ async fn ask_first(addresses: &[String], until: HostTime, ask: &Ask<'_>) -> Resu
 }
 
 fn refused(status: u16, problem: &Value) -> Exit {
-    let said = |field: &str| problem[field].as_str().unwrap_or_default().to_owned();
-    let (field, detail) = (said("field"), said("detail"));
-    let named = match field.as_str() {
-        "" => detail,
-        field if detail.contains(field) => detail,
-        field => format!("{field}: {detail}"),
+    let [field, detail, code] = ["field", "detail", "code"].map(|name| text(&problem[name]));
+    let message = match detail.contains(field) {
+        true => format!("{detail} ({code})"), // also without a field
+        false => format!("{field}: {detail} ({code})"),
     };
-    let message = format!("{named} ({})", said("code"));
-    let code = match status {
-        400 | 404 => Code::Usage,
-        _ => Code::Refused,
-    };
-    Exit::new(code, message)
+    match status {
+        400 | 404 => Exit::usage(message),
+        _ => Exit::refused(message),
+    }
 }
 
 #[cfg(test)]

@@ -61,8 +61,7 @@ impl Folder {
             complaint: String::new(),
             warned: Duration::ZERO,
         };
-        let found = std::fs::read_dir(path).map(drop);
-        found.map_err(|error| folder.unread("", error))?;
+        std::fs::read_dir(path).map_err(|error| folder.unread("", error))?;
         folder.look()?;
         Ok(folder)
     }

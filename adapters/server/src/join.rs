@@ -4,7 +4,7 @@
 //! address, it gets the same number, as long as that member has no vote. An observer that forgets
 //! its data does no harm to locks.
 
-use crate::key::{self, secret_in};
+use crate::key::{self, text_in};
 use crate::security::{self, Security};
 use crate::settings::{Join, Proof};
 use serde_json::Value;
@@ -15,7 +15,7 @@ use std::time::Duration;
 use tenure_core::config::{ConfigRelation, Member, Shared};
 use tenure_core::ids::NodeId;
 use tenure_core::node::Secrets;
-use tenure_core::values::Invitation;
+use tenure_core::values::{Invitation, bare};
 use tenure_http::ask::{Ask, ask_there};
 use tenure_rt::clock;
 use tenure_rt::net::{Dialer, resolve_all};
@@ -55,16 +55,9 @@ pub enum JoinError {
         "the servers at {0} have another token key: copy the `token_key` file of one of them to this server"
     )]
     OtherKey(SocketAddr),
-    /// The cluster refuses the server.
-    #[error("{address} does not let this server join: {detail} ({code})")]
-    Refused {
-        /// The member that answered.
-        address: SocketAddr,
-        /// The error code.
-        code: String,
-        /// The error in words.
-        detail: String,
-    },
+    /// The member at this address refuses the server. The text has the reason and its code.
+    #[error("{0} does not let this server join: {1}")]
+    Refused(SocketAddr, String),
     /// No member answered in time. The text is the last error.
     #[error("no member of the cluster answers; the last error: {0}")]
     NoAnswer(String),
@@ -145,12 +138,13 @@ fn proof(proof: &Proof) -> Result<(&'static str, String), JoinError> {
 ///
 /// The file cannot be read, or has other content.
 pub fn invitation(path: &Path) -> Result<String, JoinError> {
-    let secret = secret_in(path).and_then(|secret| {
+    let secret = text_in(path).and_then(|text| {
+        let secret = bare(&text);
         let what = match secret.is_empty() {
             true => "it is empty: write the output of `tenure member invite` into it",
             false => "not an invitation: `tenure member invite` prints one, of 64 hex digits",
         };
-        let invitation = Invitation::parse(&secret).ok_or_else(|| io::Error::other(what))?;
+        let invitation = Invitation::parse(secret).ok_or_else(|| io::Error::other(what))?;
         Ok(invitation.digits().to_owned())
     });
     secret.map_err(|error| JoinError::Token(path.to_owned(), error))
@@ -201,16 +195,12 @@ async fn ask_all(
 /// Returns the text of an error if another member may answer differently, or if it is temporary.
 /// Any other refusal is final.
 fn refused(address: SocketAddr, status: u16, problem: &Value) -> Result<String, JoinError> {
-    let said = |field: &str| problem[field].as_str().unwrap_or_default().to_owned();
-    let (code, detail) = (said("code"), said("detail"));
-    if matches!(status, 429 | 500..) {
-        return Ok(format!("{address}: {detail} ({code})"));
+    let said = |field: &str| problem[field].as_str().unwrap_or_default();
+    let why = format!("{} ({})", said("detail"), said("code"));
+    match status {
+        429 | 500.. => Ok(format!("{address}: {why}")),
+        _ => Err(JoinError::Refused(address, why)),
     }
-    Err(JoinError::Refused {
-        address,
-        code,
-        detail,
-    })
 }
 
 /// Parses the cluster's answer, and checks that it is consistent.

@@ -44,13 +44,8 @@ pub enum KeyError {
     )]
     Missing(PathBuf),
     /// The file has other content.
-    #[error("token key {path}: {wrong}")]
-    Garbage {
-        /// The file.
-        path: PathBuf,
-        /// What is wrong.
-        wrong: Wrong,
-    },
+    #[error("token key {0}: {1}")]
+    Garbage(PathBuf, Wrong),
     /// Another step of the rotation is next. The text says what the file has, and what to do.
     #[error("token key {0} has {1}")]
     Step(PathBuf, &'static str),
@@ -67,18 +62,12 @@ pub enum Wrong {
     /// The text has no key.
     #[error("it is empty")]
     Empty,
-    /// The line of the first key has other content.
-    #[error("line {line} is not 64 hex digits")]
-    Line {
-        /// The number of the line, from 1.
-        line: usize,
-    },
+    /// The line of the first key has other content. Lines are numbered from 1.
+    #[error("line {0} is not 64 hex digits")]
+    Line(usize),
     /// The line of the second key has other content.
-    #[error("line {line} is not 64 hex digits and `new` or `old`")]
-    Second {
-        /// The number of the line, from 1.
-        line: usize,
-    },
+    #[error("line {0} is not 64 hex digits and `new` or `old`")]
+    Second(usize),
     /// The text has more than two keys.
     #[error("it has more than two lines")]
     Many,
@@ -204,31 +193,26 @@ fn sync_folder(path: &Path) -> io::Result<()> {
 
 /// Reads an existing file.
 pub(crate) fn read(path: &Path) -> Result<Secrets, KeyError> {
-    let bytes = fs::read(path).map_err(failed(path))?;
-    let text = values::text(&bytes).map_err(io::Error::other);
-    parse(text.map_err(failed(path))?).map_err(|wrong| KeyError::Garbage {
-        path: path.to_owned(),
-        wrong,
-    })
+    let text = text_in(path).map_err(failed(path))?;
+    parse(&text).map_err(|wrong| KeyError::Garbage(path.to_owned(), wrong))
 }
 
-/// The secret in a file, without whitespace and quotes around it.
-pub(crate) fn secret_in(path: &Path) -> io::Result<String> {
+/// The text in a file with a secret.
+pub(crate) fn text_in(path: &Path) -> io::Result<String> {
     let bytes = fs::read(path)?;
-    let text = values::text(&bytes).map_err(io::Error::other)?;
-    Ok(bare(text).to_owned())
+    Ok(values::text(&bytes).map_err(io::Error::other)?.to_owned())
 }
 
 /// Parses the text of a file. Editors may have added whitespace and quotes.
 pub(crate) fn parse(text: &str) -> Result<Secrets, Wrong> {
     let lines = (1..).zip(text.lines().map(bare));
     let lines: Vec<(usize, &str)> = lines.filter(|(_, line)| !line.is_empty()).collect();
-    let first = |(line, digits)| from_hex(digits).ok_or(Wrong::Line { line });
+    let first = |(line, digits)| from_hex(digits).ok_or(Wrong::Line(line));
     match lines[..] {
         [] => Err(Wrong::Empty),
         [only] => first(only).map(Secrets::new),
         [one, (line, text)] => {
-            let (one, two) = (first(one)?, second(text).ok_or(Wrong::Second { line })?);
+            let (one, two) = (first(one)?, second(text).ok_or(Wrong::Second(line))?);
             match one == two.1 {
                 true => Err(Wrong::Twice),
                 false => Ok(Secrets::new(one).accepting(two.0, two.1)),

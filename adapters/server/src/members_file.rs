@@ -88,16 +88,13 @@ fn with_checksum(rest: &[u8]) -> Vec<u8> {
 
 /// Stores `shared` as the latest known configuration.
 pub(crate) fn save(dir: &Path, shared: &Shared) {
-    if let Err(error) = write(dir, shared) {
+    let unfinished = dir.join(UNFINISHED);
+    let stored = std::fs::create_dir_all(dir)
+        .and_then(|()| std::fs::write(&unfinished, with_checksum(&shared.encode())))
+        .and_then(|()| std::fs::rename(&unfinished, dir.join(NAME)));
+    if let Err(error) = stored {
         tracing::warn!(%error, "the list of members can't be stored for the next start");
     }
-}
-
-fn write(dir: &Path, shared: &Shared) -> io::Result<()> {
-    std::fs::create_dir_all(dir)?;
-    let unfinished = dir.join(UNFINISHED);
-    std::fs::write(&unfinished, with_checksum(&shared.encode()))?;
-    std::fs::rename(unfinished, dir.join(NAME))
 }
 
 /// Stores the configuration, and returns a task that stores each new one until the server stops.

@@ -30,7 +30,7 @@ use tenure_http::Served;
 use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::net::{Dialer, Listener, is_local, resolve};
 use tenure_rt::sync::watch;
-use tenure_rt::tls::{Given, Port};
+use tenure_rt::tls::{Given, IssueError, Port};
 use tenure_rt::{clock, descriptors, spawn};
 use tenure_tcp::{Contacts, Finder, Mesh, native};
 
@@ -100,7 +100,7 @@ impl Server {
             genesis: genesis.encode(),
             sender: sender.clone(),
             places: for_http,
-            peer: settings.member().peer.clone(),
+            peer: settings.member.peer.clone(),
             keyring: keyrings,
             dialer: security.dialer(),
             given: listening.given.clone(),
@@ -197,10 +197,7 @@ async fn first_start(
     settings: &Settings,
     listening: Listening,
 ) -> Result<(Listening, Option<Security>, Owner), StartError> {
-    let secure = |secrets| {
-        let given = listening.given.clone();
-        Security::new(&secrets, settings.member(), listening.has_tls, given)
-    };
+    let secure = |secrets| listening.security(&secrets, settings);
     let early = first::known_key(settings)?.map(secure).transpose()?;
     let listening = match early.is_some() || !listening.has_tls {
         true => listening.greeting(early.as_ref()),
@@ -283,7 +280,7 @@ struct Listening {
 
 impl Listening {
     async fn begin(settings: &Settings) -> Result<Self, StartError> {
-        let member = settings.member();
+        let member = &settings.member;
         let peers = find_own("peers", &member.peer, settings.bind).await?;
         let clients = find_own("native clients", &member.client, settings.bind).await?;
         let http = find_own("HTTP", &member.http, settings.bind).await?;
@@ -324,14 +321,15 @@ impl Listening {
         secrets: &Secrets,
         settings: &Settings,
     ) -> Result<(Self, Security), StartError> {
-        let security = if let Some(early) = early {
-            early.replace(secrets)?;
-            early
-        } else {
-            let given = self.given.clone();
-            Security::new(secrets, settings.member(), self.has_tls, given)?
+        let security = match early {
+            Some(early) => early.replace(secrets).map(|()| early)?,
+            None => self.security(secrets, settings)?,
         };
         Ok((self.greeting(Some(&security)), security))
+    }
+
+    fn security(&self, secrets: &Secrets, settings: &Settings) -> Result<Security, IssueError> {
+        Security::new(secrets, &settings.member, self.has_tls, self.given.clone())
     }
 
     const fn lobby(&self, dialer: Dialer) -> BootstrapListeners<'_> {

@@ -32,7 +32,7 @@ mod names;
 mod origin;
 
 pub use names::host_name;
-pub use origin::{Join, Origin, Proof, TokenKey};
+pub use origin::{Join, Origin, Proof, TokenKey, is_loopback};
 
 /// The default HTTP port of a development server. The port for native clients is one higher, and
 /// that for peers two higher.
@@ -253,11 +253,6 @@ impl Settings {
         let config = config.expect("one to nine members, and this is one of them");
         let (member, token_key) = (own_line(&config), token_key.map_or_else(own, shared));
         Self::new(Origin::Dev(config.into()), member, data.into(), token_key)
-    }
-
-    /// The addresses of this server.
-    pub const fn member(&self) -> &Member {
-        &self.member
     }
 
     /// The settings for the next start of this server, which has data by then.

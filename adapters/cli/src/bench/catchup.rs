@@ -9,10 +9,11 @@
 use super::native::{self, Client};
 use super::own::Own;
 use super::report::Samples;
-use super::{Bench, Outcome, Speaks, no_service};
-use crate::exit::{Code, Exit};
+use super::{Bench, Outcome, Speaks, no_service, results};
+use crate::exit::Exit;
 use rustix::process::Signal;
 use std::io;
+use std::mem::take;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -43,41 +44,26 @@ pub(super) struct Report {
 }
 
 pub(super) async fn measure(bench: &Bench) -> Result<Report, Exit> {
-    if bench.servers < 3 {
-        let message = "--catch-up needs at least three servers";
-        return Err(Exit::new(Code::Usage, message));
-    }
-    let mut own = Own::start(bench).await?;
+    let mut own = Own::start_for_faults(bench, "--catch-up").await?;
     let leader = own.leader().await?;
     let away = (leader + 1) % own.count();
     let mut stay = own.endpoints(Speaks::Native);
     stay.remove(away);
     let phase = Arc::new(AtomicUsize::new(0));
     let each = HELD / bench.clients;
-    let filling: Vec<_> = (0..bench.clients)
-        .map(|number| spawn(begin(number, each, stay[number as usize % stay.len()])))
-        .collect();
-    let mut filled = Vec::new();
-    for client in filling {
-        filled.push(client.await.map_err(Exit::system)?.map_err(no_service)?);
-    }
+    let fill = |number| spawn(begin(number, each, stay[number as usize % stay.len()]));
+    let filled = results((0..bench.clients).map(fill).collect()).await?;
     let run = |client| spawn(cycles(client, Arc::clone(&phase)));
-    let clients: Vec<_> = filled.into_iter().map(run).collect();
+    let clients = filled.into_iter().map(run).collect();
     let seconds = Duration::from_secs_f64(bench.seconds);
     let (behind, lasted) = phases(&mut own, leader, away, seconds, &phase).await?;
-    let mut samples: [Samples; STOP] = Default::default();
-    for client in clients {
-        let noted = client.await.map_err(Exit::system)?.map_err(no_service)?;
-        for (all, noted) in samples.iter_mut().zip(noted) {
-            all.add(noted);
-        }
-    }
-    samples.iter_mut().for_each(Samples::sort);
+    let mut noted = results(clients).await?;
+    let of_phase = |at: usize| Samples::sorted(noted.iter_mut().map(|one| take(&mut one[at])));
     Ok(Report {
         clients: bench.clients,
         behind,
         lasted,
-        samples,
+        samples: std::array::from_fn(of_phase),
     })
 }
 
@@ -165,12 +151,11 @@ async fn cycles(mut client: Client, phase: Arc<AtomicUsize>) -> io::Result<[Samp
         let begin = clock::now();
         let held = client.cycle().await?;
         // A cycle that spans two phases counts for the first.
-        let Some(samples) = samples.get_mut(before) else {
-            break;
-        };
-        samples.note(held.since(begin), clock::now().since(begin));
+        match samples.get_mut(before) {
+            Some(of_phase) => of_phase.note(held.since(begin), clock::now().since(begin)),
+            None => return Ok(samples),
+        }
     }
-    Ok(samples)
 }
 
 impl Report {

@@ -6,7 +6,7 @@ use super::http::Conn;
 use super::own::{Own, PATIENCE};
 use super::turns::{ROUNDS, Turns};
 use super::{Bench, Speaks, count, no_service};
-use crate::exit::{Code, Exit};
+use crate::exit::Exit;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -27,7 +27,7 @@ pub(super) async fn measure(bench: &Bench) -> Result<Turns, Exit> {
         let message = format!(
             "this needs {needed} open files and connections, and the limit is {allowed}: raise `ulimit -n`"
         );
-        return Err(Exit::new(Code::Config, message));
+        return Err(Exit::config(message));
     }
     let own = Own::start(bench).await?;
     let at = own.endpoints(Speaks::Http)[0];

@@ -115,30 +115,26 @@ pub(super) struct Client {
 
 impl Client {
     pub(super) async fn connect(endpoint: SocketAddr, number: u32) -> io::Result<Self> {
-        let mut client = Self {
-            conn: Conn::connect(endpoint).await?,
-            host: endpoint.to_string(),
-            wanted: String::new(),
-        };
-        let granted = client.ask("/v3/lease/grant", r#"{"TTL":3600}"#).await?;
+        let (mut conn, host) = (Conn::connect(endpoint).await?, endpoint.to_string());
+        let granted = post(&mut conn, &host, "/v3/lease/grant", r#"{"TTL":3600}"#).await?;
         let (lease, name) = (text_of(&granted, "ID")?, format!("{number:0KEY_LETTERS$}"));
-        client.wanted = format!(r#"{{"name":"{name}","lease":"{lease}"}}"#);
-        Ok(client)
+        let wanted = format!(r#"{{"name":"{name}","lease":"{lease}"}}"#);
+        Ok(Self { conn, host, wanted })
     }
 
     /// Takes and releases the client's lock. Returns the time at which it held the lock.
     pub(super) async fn cycle(&mut self) -> io::Result<HostTime> {
-        let wanted = self.wanted.clone();
-        let key = text_of(&self.ask("/v3/lock/lock", &wanted).await?, "key")?;
+        let Self { conn, host, wanted } = self;
+        let key = text_of(&post(conn, host, "/v3/lock/lock", wanted).await?, "key")?;
         let held = clock::now();
         let key = format!(r#"{{"key":"{key}"}}"#);
-        self.ask("/v3/lock/unlock", &key).await.map(|_| held)
+        post(conn, host, "/v3/lock/unlock", &key).await?;
+        Ok(held)
     }
+}
 
-    async fn ask(&mut self, path: &str, body: &str) -> io::Result<String> {
-        let (host, length) = (&self.host, body.len());
-        let head =
-            format!("POST {path} HTTP/1.1\r\nHost: {host}\r\nContent-Length: {length}\r\n\r\n");
-        self.conn.ask(&[&head, body]).await
-    }
+async fn post(conn: &mut Conn, host: &str, path: &str, body: &str) -> io::Result<String> {
+    let length = body.len();
+    let head = format!("POST {path} HTTP/1.1\r\nHost: {host}\r\nContent-Length: {length}\r\n\r\n");
+    conn.ask(&[&head, body]).await
 }

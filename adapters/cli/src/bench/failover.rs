@@ -7,7 +7,7 @@
 use super::native::Client;
 use super::own::Own;
 use super::{Bench, Outcome, Speaks, no_service};
-use crate::exit::{Code, Exit};
+use crate::exit::Exit;
 use rustix::process::Signal;
 use std::time::Duration;
 use tenure_rt::clock;
@@ -24,11 +24,7 @@ pub(super) struct Report {
 }
 
 pub(super) async fn measure(bench: &Bench, times: u16) -> Result<Report, Exit> {
-    if bench.servers < 3 {
-        let message = "--failover needs at least three servers";
-        return Err(Exit::new(Code::Usage, message));
-    }
-    let mut own = Own::start(bench).await?;
+    let mut own = Own::start_for_faults(bench, "--failover").await?;
     Ok(Report {
         servers: own.count(),
         killed: all(&mut own, Signal::KILL, times).await?,

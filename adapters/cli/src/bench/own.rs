@@ -51,6 +51,15 @@ impl Own {
         Self::start_as(bench, false).await
     }
 
+    /// Starts servers for the measurement of `option`, in which one of them fails.
+    pub(super) async fn start_for_faults(bench: &Bench, option: &str) -> Result<Self, Exit> {
+        if bench.servers < 3 {
+            let message = format!("{option} needs at least three servers");
+            return Err(Exit::usage(message));
+        }
+        Self::start(bench).await
+    }
+
     /// Starts servers with or without TLS.
     pub(super) async fn start_as(bench: &Bench, tls: bool) -> Result<Self, Exit> {
         let name = if tls { "bench-tls" } else { "bench" };
@@ -69,16 +78,14 @@ impl Own {
             false => Dialer::PLAIN,
         };
         let begin = clock::now();
+        let servers = (1..=dev.count).map(|member| Server::start(&dev, member));
         let mut own = Self {
             dialer,
-            servers: Vec::new(),
+            servers: servers.collect::<io::Result<_>>()?,
             dev,
             _folder: folder,
             cold_start: Duration::ZERO,
         };
-        for member in 1..=bench.servers {
-            own.servers.push(Server::start(&own.dev, member)?);
-        }
         for server in &own.servers {
             let knows = |line: &str| line == "leads" || line.starts_with("follows");
             server.hear(|line| knows(line).then_some(()))?;
@@ -99,10 +106,10 @@ impl Own {
     /// The addresses of the servers for clients of this protocol.
     pub(super) fn endpoints(&self, speaks: Speaks) -> Vec<SocketAddr> {
         let members = (1..=self.dev.count).map(|member| {
-            let settings = self.dev.settings(member);
+            let member = self.dev.settings(member).member;
             let address = match speaks {
-                Speaks::Native => &settings.member().client,
-                Speaks::Http | Speaks::Etcd => &settings.member().http,
+                Speaks::Native => member.client,
+                Speaks::Http | Speaks::Etcd => member.http,
             };
             address.parse().expect("development servers have numbers")
         });
@@ -141,11 +148,8 @@ impl Own {
 
     /// What all servers together have used so far.
     pub(super) fn usage(&self) -> Result<Usage, Exit> {
-        let mut total = Usage::default();
-        for server in &self.servers {
-            total = total.plus(&server.usage()?);
-        }
-        Ok(total)
+        let add = |total: Usage, server: &Server| Ok(total.plus(&server.usage()?));
+        self.servers.iter().try_fold(Usage::default(), add)
     }
 }
 

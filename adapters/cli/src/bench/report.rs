@@ -18,14 +18,16 @@ impl Samples {
         self.cycles.push(micros(cycle));
     }
 
-    pub(super) fn add(&mut self, mut other: Self) {
-        self.acquires.append(&mut other.acquires);
-        self.cycles.append(&mut other.cycles);
-    }
-
-    pub(super) fn sort(&mut self) {
-        self.acquires.sort_unstable();
-        self.cycles.sort_unstable();
+    /// The samples of several clients together, sorted.
+    pub(super) fn sorted(each: impl IntoIterator<Item = Self>) -> Self {
+        let mut all = Self::default();
+        for one in each {
+            all.acquires.extend(one.acquires);
+            all.cycles.extend(one.cycles);
+        }
+        all.acquires.sort_unstable();
+        all.cycles.sort_unstable();
+        all
     }
 
     /// The duration that this many of a thousand acquires did not exceed. The samples must be
@@ -132,7 +134,7 @@ mod tests {
         let mut samples = Samples::default();
         samples.note(Duration::from_micros(200), Duration::from_micros(400));
         samples.note(Duration::from_micros(300), Duration::from_micros(500));
-        samples.sort();
+        let samples = Samples::sorted([samples]);
         let report = Report {
             servers: 3,
             clients: 2,

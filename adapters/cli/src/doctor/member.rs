@@ -133,7 +133,7 @@ fn others(settings: &Settings) -> Vec<String> {
 
 /// Checks whether the server can listen at its addresses.
 fn addresses(settings: &Settings) -> Vec<Check> {
-    let member = settings.member();
+    let member = &settings.member;
     let all = [
         ("peers", &member.peer),
         ("native clients", &member.client),

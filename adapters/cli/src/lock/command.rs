@@ -102,7 +102,7 @@ pub(super) fn become_command(parent: &OsStr, command: &[OsString]) -> Result<u8,
         return Ok(Code::NotAcquired as u8);
     };
     let Some((program, arguments)) = command.split_first() else {
-        return Err(Exit::new(Code::Usage, "there is no command"));
+        return Err(Exit::usage("there is no command"));
     };
     let error = Command::new(program)
         .args(arguments)

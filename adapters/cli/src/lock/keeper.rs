@@ -174,7 +174,7 @@ fn client_of(lock: &Lock) -> Result<Client, Exit> {
         (None, _) => options,
         (Some(_), Ttl::None) => {
             let why = "--grace needs a ttl, and can't be used with --ttl none";
-            return Err(Exit::new(Code::Usage, why));
+            return Err(Exit::usage(why));
         }
         (grace, Ttl::Lease(ttl)) => options.session(SessionOptions {
             ttl,

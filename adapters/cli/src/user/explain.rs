@@ -5,7 +5,7 @@
 
 use crate::args::{Acquire, Output};
 use crate::config::text;
-use crate::exit::{Code, Exit};
+use crate::exit::Exit;
 use crate::print;
 use crate::web;
 use serde_json::{Value, json};
@@ -23,14 +23,14 @@ pub(crate) async fn explain(user: &str, asked: &Acquire) -> Result<(), Exit> {
     let users = web::get(&asked.view.service, "/v1/users").await?;
     let rights = rights_in(zone, &users).ok_or_else(|| {
         let why = "the servers have rights that this version does not know: use their version";
-        Exit::new(Code::Refused, why)
+        Exit::refused(why)
     })?;
     let reach = rights.reach(user, Verb::Lock, Some(ZONE));
     let own_mode = claim.and.iter().map(|part| &part.key);
     let mut locks = Vec::new();
     for key in claim.names.iter().chain(own_mode).chain(&claim.or) {
         match claim.overlap {
-            true => locks.extend(key.each_pair().map_err(|why| Exit::new(Code::Usage, why))?),
+            true => locks.extend(key.each_pair().map_err(Exit::usage)?),
             false => locks.push(key.clone()),
         }
     }
@@ -57,7 +57,7 @@ pub(crate) async fn explain(user: &str, asked: &Acquire) -> Result<(), Exit> {
     }
     if is_refused {
         let why = format!("it would be refused: {detail}");
-        return Err(Exit::new(Code::Refused, why));
+        return Err(Exit::refused(why));
     }
     Ok(())
 }

@@ -121,10 +121,10 @@ fn two_keys_are_read_and_what_is_wrong_is_named() {
     }
     for (text, wrong) in [
         (" \r\n".to_owned(), Wrong::Empty),
-        (format!("\nnew\n{first} old"), Wrong::Line { line: 2 }),
-        (format!("{first}\n\nnew"), Wrong::Second { line: 3 }),
-        (format!("{first}\n{second}"), Wrong::Second { line: 2 }),
-        (format!("{first}\n{second} ol"), Wrong::Second { line: 2 }),
+        (format!("\nnew\n{first} old"), Wrong::Line(2)),
+        (format!("{first}\n\nnew"), Wrong::Second(3)),
+        (format!("{first}\n{second}"), Wrong::Second(2)),
+        (format!("{first}\n{second} ol"), Wrong::Second(2)),
         (
             format!("{first}\n{second} old\n{}", "00".repeat(32)),
             Wrong::Many,
@@ -136,7 +136,7 @@ fn two_keys_are_read_and_what_is_wrong_is_named() {
     ] {
         std::fs::write(&path, text).expect("there is room");
         match read(&path) {
-            Err(KeyError::Garbage { wrong: found, .. }) => assert_eq!(found, wrong),
+            Err(KeyError::Garbage(_, found)) => assert_eq!(found, wrong),
             other => panic!("{wrong}: {other:?}"),
         }
     }

@@ -16,7 +16,7 @@ fn a_token_key_that_changes_during_the_start_counts_for_certificates_too() {
     let (before, after) = ([1; 32], Secrets::new([2; 32]));
     let found = after.clone().accepting(Second::Old, before);
     let secure = |secrets| {
-        let made = Security::new(secrets, settings.member(), true, Given::default());
+        let made = Security::new(secrets, &settings.member, true, Given::default());
         made.expect("the keys are good")
     };
     let security = block_on(async {

@@ -49,14 +49,16 @@ impl Join {
     /// Whether a server with this data directory needs the cluster's token key from elsewhere.
     /// Without TLS the answer to an invitation does not contain the key.
     pub fn needs_key(&self, data: &Path) -> bool {
-        let addresses = self.addresses.iter().map(|at| Address::parse(at).ok());
-        let is_here = |address: Address| {
-            address.host() == "localhost" || address.ip().is_some_and(|ip| ip.is_loopback())
-        };
+        let mut addresses = self.addresses.iter().flat_map(|at| Address::parse(at));
         // A server that has joined had a key, which may be in another place.
         let has_joined = data.join("superblock").exists();
-        !key::in_data(data).exists() && (has_joined || addresses.flatten().all(is_here))
+        !key::in_data(data).exists() && (has_joined || addresses.all(|at| is_loopback(&at)))
     }
+}
+
+/// Whether the text of an address shows that only this machine can reach it.
+pub fn is_loopback(address: &Address) -> bool {
+    address.host() == "localhost" || address.ip().is_some_and(|ip| ip.is_loopback())
 }
 
 /// Why a server may join.

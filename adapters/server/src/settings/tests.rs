@@ -29,7 +29,7 @@ fn eight_lines_make_a_member_of_three() {
     assert_eq!(THREE.lines().count(), 8);
     let settings = Settings::parse(THREE, Path::new("/etc/t.toml")).expect("it is right");
     assert_eq!(listed(&settings).members().len(), 3);
-    assert_eq!(settings.member().client, "127.0.0.1:7611");
+    assert_eq!(settings.member.client, "127.0.0.1:7611");
     assert_eq!(settings.data, Path::new("/etc/data"));
     let key = TokenKey::Shared("/etc/token.key".into());
     assert_eq!(settings.token_key, key);
@@ -183,7 +183,7 @@ fn a_path_that_only_a_shell_understands_is_refused_unless_it_is_there() {
 fn names_are_not_looked_up_before_they_are_used() {
     let text = THREE.replace("127.0.0.1:76", "gone.invalid:76");
     let settings = Settings::parse(&text, Path::new("t.toml")).expect("it is right");
-    assert_eq!(settings.member().peer, "gone.invalid:7612");
+    assert_eq!(settings.member.peer, "gone.invalid:7612");
 }
 
 #[test]
@@ -199,14 +199,14 @@ fn the_same_name_is_the_same_cluster() {
 #[test]
 fn trying_out_needs_no_file() {
     let settings = Settings::dev(Path::new("tenure-dev"), DEV_PORT);
-    assert_eq!(settings.member().http, "127.0.0.1:7600");
+    assert_eq!(settings.member.http, "127.0.0.1:7600");
     assert_eq!(
         settings.token_key,
         TokenKey::Own("tenure-dev/token.key".into())
     );
     let key = Path::new("k");
     let third = Settings::dev_member(Path::new("d"), 7600, 3, 3, Some(key));
-    assert_eq!(third.member().peer, "127.0.0.1:7622");
+    assert_eq!(third.member.peer, "127.0.0.1:7622");
     assert_eq!(listed(&third).quorum(), 2);
 }
 
@@ -230,7 +230,7 @@ fn a_newcomer_says_where_it_is_and_whom_it_asks() {
         proof: Some(Proof::TokenFile("/etc/join.token".into())),
     };
     assert_eq!(settings.origin, Origin::Join(join));
-    assert_eq!(settings.member().client, "127.0.0.1:7631");
+    assert_eq!(settings.member.client, "127.0.0.1:7631");
     let added = parse(&NEWCOMER.replace("token_file = \"join.token\"", "id = 4"));
     let Origin::Join(join) = added.origin else {
         panic!("it joins");
