@@ -9,7 +9,7 @@ use std::time::Duration;
 use tenure_client::{Key, Order, Selector, Tags};
 use words::{condition, grace, wait, zone};
 
-pub(crate) use claim::{ADVANCED, Claim, Proved, Share};
+pub(crate) use claim::{ADVANCED, ClaimArgs, GrantProofArgs, Share};
 pub(crate) use hint::hinted;
 pub(crate) use serve::Serve;
 pub(crate) use words::{
@@ -74,9 +74,9 @@ impl Service {
 
 /// The arguments of `lock`.
 #[derive(Debug, Args)]
-pub(crate) struct Lock {
+pub(crate) struct LockArgs {
     #[command(flatten)]
-    pub(crate) claim: Claim,
+    pub(crate) claim: ClaimArgs,
     /// Maximum time to wait for the lock. Default: until it is free.
     #[arg(long, short, value_name = "TIME", value_parser = wait, conflicts_with = "try_once")]
     pub(crate) wait: Option<Duration>,
@@ -107,9 +107,9 @@ pub(crate) struct Lock {
 
 /// The arguments of `acquire`.
 #[derive(Debug, Args)]
-pub(crate) struct Acquire {
+pub(crate) struct AcquireArgs {
     #[command(flatten)]
-    pub(crate) claim: Claim,
+    pub(crate) claim: ClaimArgs,
     /// Maximum time to wait for the lock.
     #[arg(long, short, value_name = "TIME", default_value = "0s", value_parser = wait)]
     pub(crate) wait: Duration,
@@ -121,7 +121,7 @@ pub(crate) struct Acquire {
 #[derive(Debug, Args)]
 pub(crate) struct Explain {
     #[command(flatten)]
-    pub(crate) acquire: Acquire,
+    pub(crate) acquire: AcquireArgs,
     /// Show only whether the rights of this user allow the claim. Needs the right 'read *' in all zones.
     #[arg(long = "as", value_name = "USER")]
     pub(crate) user: Option<String>,
@@ -129,9 +129,9 @@ pub(crate) struct Explain {
 
 /// The arguments of `release`.
 #[derive(Debug, Args)]
-pub(crate) struct Release {
+pub(crate) struct ReleaseArgs {
     #[command(flatten)]
-    pub(crate) grant: Proved,
+    pub(crate) grant: GrantProofArgs,
     /// Transfer the lock to this waiting client before all others: its ticket, from `tenure show`.
     #[arg(long, value_name = "TICKET", value_parser = number)]
     pub(crate) to: Option<u64>,

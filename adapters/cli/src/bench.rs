@@ -19,8 +19,8 @@ use crate::args::endpoint;
 use crate::exit::{Code, Exit};
 use crate::way;
 use clap::Args;
-use own::Own;
-use report::{Report, Samples};
+use own::LocalCluster;
+use report::{RunReport, Samples};
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -117,7 +117,7 @@ fn seconds(text: &str) -> Result<f64, String> {
 }
 
 /// The result of a bench.
-trait Outcome {
+trait BenchResult {
     /// The result as one line of JSON.
     fn json(&self) -> String;
     /// The result as a table.
@@ -135,7 +135,7 @@ pub(crate) fn run(bench: &Bench) -> Result<(), Exit> {
 }
 
 /// Runs the chosen measurement.
-async fn measured(bench: &Bench) -> Result<Box<dyn Outcome>, Exit> {
+async fn measured(bench: &Bench) -> Result<Box<dyn BenchResult>, Exit> {
     Ok(if let Some(times) = bench.failover {
         Box::new(failover::measure(bench, times).await?)
     } else if bench.catch_up {
@@ -151,10 +151,10 @@ async fn measured(bench: &Bench) -> Result<Box<dyn Outcome>, Exit> {
     })
 }
 
-async fn measure(bench: &Bench) -> Result<Report, Exit> {
+async fn measure(bench: &Bench) -> Result<RunReport, Exit> {
     let speaks = Speaks::of(bench);
     let (servers, counted, cold_start) = if bench.endpoints.is_empty() {
-        let own = Own::start(bench).await?;
+        let own = LocalCluster::start(bench).await?;
         let counted = count(bench, speaks, &own).await?;
         (own.count(), counted, Some(own.cold_start))
     } else {
@@ -167,7 +167,7 @@ async fn measure(bench: &Bench) -> Result<Report, Exit> {
         let counted = count_at(bench, target, None).await?;
         (bench.endpoints.len(), counted, None)
     };
-    Ok(Report {
+    Ok(RunReport {
         servers,
         clients: bench.clients,
         protocol: if bench.http { "http" } else { "native" },
@@ -178,14 +178,14 @@ async fn measure(bench: &Bench) -> Result<Report, Exit> {
 }
 
 /// The result of a measurement.
-struct Counted {
+struct Measurement {
     took: Duration,
     samples: Samples,
     usage: Usage,
 }
 
 /// Runs the clients against servers of this bench.
-async fn count(bench: &Bench, speaks: Speaks, own: &Own) -> Result<Counted, Exit> {
+async fn count(bench: &Bench, speaks: Speaks, own: &LocalCluster) -> Result<Measurement, Exit> {
     let target = Target {
         speaks,
         endpoints: own.endpoints(speaks),
@@ -196,8 +196,12 @@ async fn count(bench: &Bench, speaks: Speaks, own: &Own) -> Result<Counted, Exit
 }
 
 /// Runs the clients. What the servers use is measured only if they are those of this bench.
-async fn count_at(bench: &Bench, target: Target, own: Option<&Own>) -> Result<Counted, Exit> {
-    let usage = || own.map_or(Ok(Usage::default()), Own::usage);
+async fn count_at(
+    bench: &Bench,
+    target: Target,
+    own: Option<&LocalCluster>,
+) -> Result<Measurement, Exit> {
+    let usage = || own.map_or(Ok(Usage::default()), LocalCluster::usage);
     let (target, phase) = (Arc::new(target), Arc::new(AtomicU8::new(WARM)));
     let (tell, mut errors) = mpsc::channel(1);
     let mut clients = Vec::new();
@@ -227,7 +231,7 @@ async fn count_at(bench: &Bench, target: Target, own: Option<&Own>) -> Result<Co
     let usage = usage()?.since(&before);
 
     let samples = Samples::sorted(results(clients).await?);
-    Ok(Counted {
+    Ok(Measurement {
         took,
         samples,
         usage,
@@ -250,20 +254,22 @@ impl Speaks {
 }
 
 /// A client of the bench.
-enum Client {
-    Native(Box<native::Client>),
-    Http(http::Client),
-    Etcd(etcd::Client),
+enum BenchClient {
+    Native(Box<native::NativeClient>),
+    Http(http::HttpClient),
+    Etcd(etcd::EtcdClient),
 }
 
-impl Client {
+impl BenchClient {
     async fn connect(target: &Target, key: &str, number: u32) -> io::Result<Self> {
         let at = target.endpoints[number as usize % target.endpoints.len()];
         let by = (&target.dialer, &target.api_key);
         Ok(match target.speaks {
-            Speaks::Native => Self::Native(native::Client::connect_by(by, at, key).await?.into()),
-            Speaks::Http => Self::Http(http::Client::connect(by, at, key, number).await?),
-            Speaks::Etcd => Self::Etcd(etcd::Client::connect(at, number).await?),
+            Speaks::Native => {
+                Self::Native(native::NativeClient::connect_by(by, at, key).await?.into())
+            }
+            Speaks::Http => Self::Http(http::HttpClient::connect(by, at, key, number).await?),
+            Speaks::Etcd => Self::Etcd(etcd::EtcdClient::connect(at, number).await?),
         })
     }
 
@@ -287,7 +293,7 @@ async fn client(
 ) -> io::Result<Samples> {
     let phase = || phase.load(Ordering::Relaxed);
     let mut samples = Samples::default();
-    let mut client = Client::connect(&target, &key, number).await?;
+    let mut client = BenchClient::connect(&target, &key, number).await?;
     while phase() != STOP {
         let (before, begin) = (phase(), clock::now());
         let held = client.cycle().await?;

@@ -2,7 +2,7 @@
 //! ends the wait of a claim.
 
 use crate::args::{
-    ADVANCED, Output, Proved, Service, Share, Trial, Ttl, View, duration, name, part, ttl,
+    ADVANCED, GrantProofArgs, Output, Service, Share, Trial, Ttl, View, duration, name, part, ttl,
 };
 use crate::exit::Exit;
 use crate::print::{self, line};
@@ -20,9 +20,9 @@ Examples:
   tenure renew deploy/prod --token … --shared                      # let others share it
   tenure renew deploy/prod --token … --mode exclusive --wait 1m    # hold it alone again
 A change to a stronger mode is a new grant: use the printed token and fence from then on.")]
-pub(crate) struct Renew {
+pub(crate) struct RenewArgs {
     #[command(flatten)]
-    grant: Proved,
+    grant: GrantProofArgs,
     /// New ttl, counted from now. Default: the one that the lock was taken with.
     #[arg(long, short = 't', value_name = "TIME", value_parser = ttl, conflicts_with = "Share")]
     ttl: Option<Ttl>,
@@ -42,7 +42,7 @@ pub(crate) struct Renew {
 
 /// The arguments of `resize`.
 #[derive(Debug, Args)]
-pub(crate) struct Resize {
+pub(crate) struct ResizeArgs {
     /// Name of a lock that is held by permits (`tenure acquire --permits 2/5`).
     #[arg(value_name = "NAME", value_parser = name)]
     name: Key,
@@ -57,7 +57,7 @@ pub(crate) struct Resize {
 
 /// The arguments of `cancel`.
 #[derive(Debug, Args)]
-pub(crate) struct Cancel {
+pub(crate) struct CancelArgs {
     /// Ticket of the waiting claim, from `tenure show` or `tenure queue`.
     #[arg(value_name = "TICKET")]
     ticket: u64,
@@ -67,7 +67,7 @@ pub(crate) struct Cancel {
     service: Service,
 }
 
-pub(crate) async fn renew(renew: &Renew) -> Result<(), Exit> {
+pub(crate) async fn renew(renew: &RenewArgs) -> Result<(), Exit> {
     let (client, proof) = proved(&renew.grant, &renew.view.service)?;
     if let Some(mode) = renew.share.mode() {
         let key = renew.grant.name.clone();
@@ -93,7 +93,12 @@ pub(crate) async fn renew(renew: &Renew) -> Result<(), Exit> {
 
 /// Converts the lock. If the claim wants more than it has, it gets a new grant, whose token is
 /// printed.
-async fn convert(renew: &Renew, client: &Client, proof: Proof, parts: Parts) -> Result<(), Exit> {
+async fn convert(
+    renew: &RenewArgs,
+    client: &Client,
+    proof: Proof,
+    parts: Parts,
+) -> Result<(), Exit> {
     let wait = renew.wait.unwrap_or_default();
     let (fence, output) = (proof.fence, renew.view.output);
     if renew.trial.explain {
@@ -107,7 +112,7 @@ async fn convert(renew: &Renew, client: &Client, proof: Proof, parts: Parts) -> 
     }
 }
 
-pub(crate) async fn resize(resize: &Resize) -> Result<(), Exit> {
+pub(crate) async fn resize(resize: &ResizeArgs) -> Result<(), Exit> {
     let client = service(&resize.service)?;
     let (key, capacity) = (resize.name.clone(), resize.capacity);
     if resize.trial.explain {
@@ -117,7 +122,7 @@ pub(crate) async fn resize(resize: &Resize) -> Result<(), Exit> {
     line(format!("Capacity: {capacity} permits."))
 }
 
-pub(crate) async fn cancel(cancel: &Cancel) -> Result<(), Exit> {
+pub(crate) async fn cancel(cancel: &CancelArgs) -> Result<(), Exit> {
     let client = service(&cancel.service)?;
     let ticket = TicketId::new(cancel.ticket);
     if cancel.trial.explain {

@@ -12,25 +12,25 @@ const PATIENCE: Duration = Duration::from_secs(2);
 
 /// The state of all servers. A server of another version may leave out some fields.
 #[derive(Debug, Default, Deserialize)]
-pub(crate) struct Servers {
-    pub(crate) servers: Vec<Server>,
+pub(crate) struct ClusterState {
+    pub(crate) servers: Vec<ReportedServer>,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Server {
+pub(crate) struct ReportedServer {
     pub(crate) id: u64,
     pub(crate) http: String,
     pub(crate) role: String,
     /// `None` if the server did not answer.
-    pub(crate) status: Option<Status>,
+    pub(crate) status: Option<ReportedStatus>,
     /// Why it did not answer.
     pub(crate) error: Option<String>,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Status {
+pub(crate) struct ReportedStatus {
     pub(crate) id: u64,
     /// The address for other servers.
     pub(crate) peer: String,
@@ -51,7 +51,7 @@ pub(crate) struct Status {
     pub(crate) lock_changes: u64,
     sync_ms: f64,
     recent_sync_ms: f64,
-    pub(crate) disk: Disk,
+    pub(crate) disk: ReportedDisk,
     pub(crate) token_key: String,
     /// The last step of a rotation of the token key: `added` or `swapped`.
     pub(crate) rotation: Option<String>,
@@ -64,7 +64,7 @@ pub(crate) struct Status {
     pub(crate) faults: Faults,
 }
 
-impl Status {
+impl ReportedStatus {
     /// The time that a sync of the log takes. A server of an earlier version reports only the
     /// average since its start.
     pub(crate) fn sync_ms_now(&self) -> f64 {
@@ -86,12 +86,12 @@ pub(crate) struct Faults {
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Disk {
+pub(crate) struct ReportedDisk {
     pub(crate) free_bytes: u64,
     pub(crate) full: bool,
 }
 
-impl Servers {
+impl ClusterState {
     /// Asks each of these servers for the state of all. A server that is disconnected from the
     /// others knows only its own state, and may not know that it is disconnected.
     pub(crate) async fn ask(addresses: &[String]) -> Result<Self, Exit> {
@@ -114,7 +114,7 @@ impl Servers {
 
     /// Merges the views of several servers. A server counts as up if any of them could reach it.
     pub(crate) fn merged(views: Vec<Self>) -> Self {
-        let mut all = BTreeMap::<u64, Server>::new();
+        let mut all = BTreeMap::<u64, ReportedServer>::new();
         for server in views.into_iter().flat_map(|view| view.servers) {
             let known = all.get(&server.id);
             if known.is_none_or(|known| known.status.is_none()) {
@@ -126,13 +126,13 @@ impl Servers {
     }
 
     /// The servers that answer, with their numbers.
-    pub(crate) fn up(&self) -> impl Iterator<Item = (u64, &Status)> {
+    pub(crate) fn up(&self) -> impl Iterator<Item = (u64, &ReportedStatus)> {
         let each = self.servers.iter();
         each.filter_map(|server| Some((server.id, server.status.as_ref()?)))
     }
 
     /// The servers that do not answer, each with the reason.
-    pub(crate) fn down(&self) -> impl Iterator<Item = (&Server, &str)> {
+    pub(crate) fn down(&self) -> impl Iterator<Item = (&ReportedServer, &str)> {
         let silent = self.servers.iter().filter(|server| server.status.is_none());
         let unknown = "it does not answer";
         silent.map(move |server| (server, server.error.as_deref().unwrap_or(unknown)))
@@ -145,7 +145,7 @@ impl Servers {
     }
 
     /// The highest of a number that the servers report. Zero if none answers.
-    pub(crate) fn most(&self, of: impl Fn(&Status) -> u64) -> u64 {
+    pub(crate) fn most(&self, of: impl Fn(&ReportedStatus) -> u64) -> u64 {
         self.up().map(|(_, status)| of(status)).max().unwrap_or(0)
     }
 
@@ -158,7 +158,7 @@ impl Servers {
 }
 
 /// The state of all servers, as one of them reports it.
-async fn view_of(http: String) -> Result<Servers, Exit> {
+async fn view_of(http: String) -> Result<ClusterState, Exit> {
     let view = web::get_at(&[http], PATIENCE, "/v1/servers").await?;
     serde_json::from_value(view).map_err(Exit::about(Code::Refused, "/v1/servers"))
 }

@@ -2,7 +2,7 @@
 //! name, not by a flag.
 
 use crate::args::{
-    Acquire, ConfigVerb, Explain, Lock, Ls, MemberVerb, Release, Serve, Show, ZoneSet,
+    AcquireArgs, ConfigVerb, Explain, LockArgs, Ls, MemberVerb, ReleaseArgs, Serve, Show, ZoneSet,
 };
 use crate::exit::Exit;
 use crate::{
@@ -36,43 +36,43 @@ More commands, each with its own --help:
 )]
 pub(crate) struct Cli {
     #[command(subcommand)]
-    pub(crate) verb: Verb,
+    pub(crate) verb: CliCommand,
 }
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum Verb {
+pub(crate) enum CliCommand {
     /// Run a server.
     Serve(Serve),
     /// Run a command under a lock, and stop it if the lock is lost.
-    Lock(Lock),
+    Lock(LockArgs),
     /// Take a lock, and print the token that releases it.
     #[command(after_help = "\
 Example:  T=$(tenure acquire deploy); …; tenure release deploy --token \"$T\"")]
-    Acquire(Acquire),
+    Acquire(AcquireArgs),
     /// Release a lock.
-    Release(Release),
+    Release(ReleaseArgs),
     /// Renew a lock, or change its mode while it is held.
-    Renew(change::Renew),
+    Renew(change::RenewArgs),
     /// Change the number of permits of a lock while it is in use.
-    Resize(change::Resize),
+    Resize(change::ResizeArgs),
     /// Remove a waiting claim from the queue.
-    Cancel(change::Cancel),
+    Cancel(change::CancelArgs),
     /// Revoke a lock, and give its holder time to finish.
-    Revoke(force::Revoke),
+    Revoke(force::RevokeArgs),
     /// Take a lock from its holder at once. The holder may still rely on it: only a storage that checks fences refuses its writes.
     ForceUnlock(force::Taking),
     /// End a session, with all its locks and waiting claims.
-    Kill(force::Kill),
+    Kill(force::KillArgs),
     /// Show the holders and the queue of a lock.
     Show(Show),
     /// Show whether a claim would get the lock, wait or be refused, without making it.
     Explain(Explain),
     /// Write a value, labels or taints on a lock.
-    Write(write::Write),
+    Write(write::WriteArgs),
     /// Check a fence before a write: it passes if no higher one has passed before.
-    Gate(verify::Gate),
+    Gate(verify::GateArgs),
     /// Check whether a grant still holds, and exit with 1 if not.
-    Verify(verify::Verify),
+    Verify(verify::VerifyArgs),
     /// Print the leader of an election, and each new one.
     Observe(write::Observe),
     /// List the locks with holders or waiting clients.
@@ -84,11 +84,11 @@ Example:  T=$(tenure acquire deploy); …; tenure release deploy --token \"$T\""
     /// List client sessions and their locks.
     Sessions(lists::Sessions),
     /// List waiting clients, the longest wait first.
-    Queue(lists::Queue),
+    Queue(lists::QueueArgs),
     /// Show past events of locks: grants, waits, releases, and operators' reasons.
-    History(history::History),
+    History(history::HistoryArgs),
     /// Print events of locks as they happen.
-    Watch(history::Watch),
+    Watch(history::WatchArgs),
     /// Show and change the configuration that all servers share.
     #[command(subcommand)]
     Config(ConfigVerb),
@@ -112,48 +112,48 @@ Examples:
     /// Measure lock cycles per second, on temporary servers or on yours.
     Bench(bench::Bench),
     /// Make the token key that the servers of a cluster share, or replace it while they run.
-    TokenKey(token_key::TokenKey),
+    TokenKey(token_key::TokenKeyArgs),
     /// Print a completion script for a shell.
     Completion(manual::Completion),
     /// Write the manual pages.
     Man(manual::Man),
 }
 
-pub(crate) fn run(verb: Verb) -> Result<ExitCode, Exit> {
+pub(crate) fn run(verb: CliCommand) -> Result<ExitCode, Exit> {
     match verb {
-        Verb::Serve(serve) => serve::run(&serve)?,
-        Verb::Bench(bench) => bench::run(&bench)?,
-        Verb::TokenKey(words) => wait(token_key::token_key(&words))?,
-        Verb::Lock(words) => return wait(lock::run(&words)).map(ExitCode::from),
-        Verb::Acquire(words) => wait(verbs::acquire(&words))?,
-        Verb::Explain(words) => wait(verbs::explain(&words))?,
-        Verb::Release(words) => wait(verbs::release(&words))?,
-        Verb::Renew(words) => wait(change::renew(&words))?,
-        Verb::Resize(words) => wait(change::resize(&words))?,
-        Verb::Cancel(words) => wait(change::cancel(&words))?,
-        Verb::Revoke(words) => wait(force::revoke(&words))?,
-        Verb::ForceUnlock(words) => wait(force::take(&words, None))?,
-        Verb::Kill(words) => wait(force::kill(&words))?,
-        Verb::Sessions(words) => wait(lists::sessions(&words))?,
-        Verb::Queue(words) => wait(lists::queue(&words))?,
-        Verb::Show(words) => wait(verbs::show(&words))?,
-        Verb::Ls(words) => wait(verbs::ls(&words))?,
-        Verb::Write(words) => wait(write::write(&words))?,
-        Verb::Gate(words) => wait(verify::gate(&words))?,
-        Verb::Verify(words) => wait(verify::verify(&words))?,
-        Verb::Observe(words) => wait(write::observe(&words))?,
-        Verb::History(words) => wait(history::history(&words))?,
-        Verb::Watch(words) => wait(history::watch(&words))?,
-        Verb::Top(words) => wait(top::top(&words))?,
-        Verb::Doctor(words) => wait(doctor::doctor(&words))?,
-        Verb::Completion(words) => manual::completion(&words)?,
-        Verb::Man(words) => manual::man(&words)?,
-        Verb::Config(words) => wait(config::config(&words))?,
-        Verb::Member(words) => wait(member::member(&words))?,
-        Verb::Login(words) => wait(login::login(&words))?,
-        Verb::Logout => login::logout()?,
-        Verb::User(words) => wait(user::user(&words))?,
-        Verb::Zone(words) => wait(config::zone(&words))?,
+        CliCommand::Serve(serve) => serve::run(&serve)?,
+        CliCommand::Bench(bench) => bench::run(&bench)?,
+        CliCommand::TokenKey(words) => wait(token_key::token_key(&words))?,
+        CliCommand::Lock(words) => return wait(lock::run(&words)).map(ExitCode::from),
+        CliCommand::Acquire(words) => wait(verbs::acquire(&words))?,
+        CliCommand::Explain(words) => wait(verbs::explain(&words))?,
+        CliCommand::Release(words) => wait(verbs::release(&words))?,
+        CliCommand::Renew(words) => wait(change::renew(&words))?,
+        CliCommand::Resize(words) => wait(change::resize(&words))?,
+        CliCommand::Cancel(words) => wait(change::cancel(&words))?,
+        CliCommand::Revoke(words) => wait(force::revoke(&words))?,
+        CliCommand::ForceUnlock(words) => wait(force::take(&words, None))?,
+        CliCommand::Kill(words) => wait(force::kill(&words))?,
+        CliCommand::Sessions(words) => wait(lists::sessions(&words))?,
+        CliCommand::Queue(words) => wait(lists::queue(&words))?,
+        CliCommand::Show(words) => wait(verbs::show(&words))?,
+        CliCommand::Ls(words) => wait(verbs::ls(&words))?,
+        CliCommand::Write(words) => wait(write::write(&words))?,
+        CliCommand::Gate(words) => wait(verify::gate(&words))?,
+        CliCommand::Verify(words) => wait(verify::verify(&words))?,
+        CliCommand::Observe(words) => wait(write::observe(&words))?,
+        CliCommand::History(words) => wait(history::history(&words))?,
+        CliCommand::Watch(words) => wait(history::watch(&words))?,
+        CliCommand::Top(words) => wait(top::top(&words))?,
+        CliCommand::Doctor(words) => wait(doctor::doctor(&words))?,
+        CliCommand::Completion(words) => manual::completion(&words)?,
+        CliCommand::Man(words) => manual::man(&words)?,
+        CliCommand::Config(words) => wait(config::config(&words))?,
+        CliCommand::Member(words) => wait(member::member(&words))?,
+        CliCommand::Login(words) => wait(login::login(&words))?,
+        CliCommand::Logout => login::logout()?,
+        CliCommand::User(words) => wait(user::user(&words))?,
+        CliCommand::Zone(words) => wait(config::zone(&words))?,
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -3,7 +3,7 @@
 use crate::args::{ConfigVerb, Edit, Output, Service, View, ZoneSet};
 use crate::exit::Exit;
 use crate::print::{self, age, joined, list, word};
-use crate::table::Table;
+use crate::table::TablePrinter;
 use crate::verbs::who;
 use crate::web::{self, Ask, escaped};
 use serde_json::Value;
@@ -87,10 +87,10 @@ fn show(config: &Value) -> Result<(), Exit> {
     let members_min = format!("members_min {}", config["members_min"]);
     let location = format!("leader_location {}", word(&config["leader_location"]));
     print::lines([&cluster, &members_min, location.trim_end(), ""])?;
-    Table::new(MEMBER).page(list(&config["members"]).iter().map(member_row))?;
+    TablePrinter::new(MEMBER).page(list(&config["members"]).iter().map(member_row))?;
     print::line("")?;
     let zones = list(&config["zones"]).iter().map(zone_row);
-    Table::new(["ZONE", "LOCKS", "TICKETS", "SESSIONS", "STATE", "RATE"]).page(zones)
+    TablePrinter::new(["ZONE", "LOCKS", "TICKETS", "SESSIONS", "STATE", "RATE"]).page(zones)
 }
 
 fn zone_row(zone: &Value) -> [String; 6] {
@@ -133,5 +133,5 @@ fn show_history(history: &Value) -> Result<(), Exit> {
         let ago = age(past["age_ms"].as_u64());
         [change, ago, word(&past["by"]), what]
     });
-    Table::new(["CHANGE", "AGO", "BY", "WHAT"]).page(past)
+    TablePrinter::new(["CHANGE", "AGO", "BY", "WHAT"]).page(past)
 }

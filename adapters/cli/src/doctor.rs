@@ -40,7 +40,7 @@ pub(crate) struct Doctor {
 struct Check {
     /// The part of the cluster that was checked.
     group: &'static str,
-    state: State,
+    state: Severity,
     what: String,
     /// The cause. Empty if there is no problem.
     why: String,
@@ -50,7 +50,7 @@ struct Check {
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "lowercase")]
-enum State {
+enum Severity {
     #[serde(rename = "ok")]
     Good,
     /// The cluster works, but an operator should look at it.
@@ -59,7 +59,7 @@ enum State {
 }
 
 impl Check {
-    fn new(state: State, group: &'static str, what: impl Into<String>) -> Self {
+    fn new(state: Severity, group: &'static str, what: impl Into<String>) -> Self {
         Self {
             group,
             state,
@@ -70,17 +70,17 @@ impl Check {
     }
 
     fn good(group: &'static str, what: impl Into<String>) -> Self {
-        Self::new(State::Good, group, what)
+        Self::new(Severity::Good, group, what)
     }
 
     /// A warning. It needs a [`Self::cause`] and a [`Self::fix`].
     fn odd(group: &'static str, what: impl Into<String>) -> Self {
-        Self::new(State::Odd, group, what)
+        Self::new(Severity::Odd, group, what)
     }
 
     /// An error. It needs a [`Self::cause`] and a [`Self::fix`].
     fn wrong(group: &'static str, what: impl Into<String>) -> Self {
-        Self::new(State::Wrong, group, what)
+        Self::new(Severity::Wrong, group, what)
     }
 
     fn cause(mut self, why: impl Into<String>) -> Self {
@@ -117,7 +117,7 @@ pub(crate) async fn doctor(doctor: &Doctor) -> Result<(), Exit> {
         Output::Json => line(document(&checks))?,
     }
     let count = |state| checks.iter().filter(|check| check.state == state).count();
-    match (count(State::Wrong), count(State::Odd)) {
+    match (count(Severity::Wrong), count(Severity::Odd)) {
         (0, 0) => Ok(()),
         (wrong, odd) => Err(Exit::refused(format!("errors: {wrong}, warnings: {odd}"))),
     }
@@ -133,7 +133,7 @@ fn document(checks: &[Check]) -> Value {
             "do": check.act,
         })
     });
-    let ok = checks.iter().all(|check| check.state == State::Good);
+    let ok = checks.iter().all(|check| check.state == Severity::Good);
     json!({ "ok": ok, "checks": each.collect::<Vec<_>>() })
 }
 
@@ -145,9 +145,9 @@ fn table(checks: &[Check]) -> Result<(), Exit> {
             line(paint(group, Tone::Head))?;
         }
         let (sign, tone) = match check.state {
-            State::Good => ("✓ ok", Tone::Good),
-            State::Odd => ("! warning", Tone::Odd),
-            State::Wrong => ("✗ wrong", Tone::Bad),
+            Severity::Good => ("✓ ok", Tone::Good),
+            Severity::Odd => ("! warning", Tone::Odd),
+            Severity::Wrong => ("✗ wrong", Tone::Bad),
         };
         let sign = paint(&format!("{sign:<9}"), tone);
         line(format!("  {sign}  {}", text(&check.what)))?;

@@ -11,7 +11,7 @@ use tenure_client::{Ask, Fence, Force, Key, SessionId, codes};
 
 /// The arguments of `revoke`.
 #[derive(Debug, Args)]
-pub(crate) struct Revoke {
+pub(crate) struct RevokeArgs {
     #[command(flatten)]
     taking: Taking,
     /// Time for the holder to finish. It gets more if a renewal has already promised it more.
@@ -29,7 +29,7 @@ pub(crate) struct Taking {
     #[arg(long, value_name = "N", value_parser = number)]
     fence: u64,
     #[command(flatten)]
-    cause: Cause,
+    cause: CauseArgs,
     #[command(flatten)]
     trial: Trial,
     #[command(flatten)]
@@ -38,7 +38,7 @@ pub(crate) struct Taking {
 
 /// The arguments of `kill`.
 #[derive(Debug, Args)]
-pub(crate) struct Kill {
+pub(crate) struct KillArgs {
     /// Session to end, from `tenure show` or `tenure sessions`.
     #[arg(value_name = "SESSION", value_parser = session)]
     session: SessionId,
@@ -46,7 +46,7 @@ pub(crate) struct Kill {
     #[arg(long, required = true)]
     force: bool,
     #[command(flatten)]
-    cause: Cause,
+    cause: CauseArgs,
     #[command(flatten)]
     trial: Trial,
     #[command(flatten)]
@@ -55,7 +55,7 @@ pub(crate) struct Kill {
 
 /// The reason why an operator takes something.
 #[derive(Debug, Args)]
-struct Cause {
+struct CauseArgs {
     /// Reason, for the logs and the history.
     #[arg(long, value_name = "TEXT")]
     reason: String,
@@ -64,7 +64,7 @@ struct Cause {
     by: Option<String>,
 }
 
-impl Cause {
+impl CauseArgs {
     fn said(&self) -> tenure_client::Cause {
         tenure_client::Cause {
             by: self.by.clone().unwrap_or_else(who),
@@ -73,7 +73,7 @@ impl Cause {
     }
 }
 
-pub(crate) async fn revoke(revoke: &Revoke) -> Result<(), Exit> {
+pub(crate) async fn revoke(revoke: &RevokeArgs) -> Result<(), Exit> {
     take(&revoke.taking, Some(print::millis(revoke.after))).await
 }
 
@@ -104,7 +104,7 @@ pub(crate) async fn take(taking: &Taking, after_ms: Option<u64>) -> Result<(), E
     print::forced(&taking.name, &others, &forced, after_ms, output)
 }
 
-pub(crate) async fn kill(kill: &Kill) -> Result<(), Exit> {
+pub(crate) async fn kill(kill: &KillArgs) -> Result<(), Exit> {
     let client = service(&kill.view.service)?;
     let wanted = tenure_client::Kill {
         session: kill.session,

@@ -3,7 +3,7 @@
 use crate::args::{Freshness, Output, View, name, prefix};
 use crate::exit::Exit;
 use crate::print::{cause, lines, millis, mode, shared, text, time, warn_if_stale};
-use crate::table::Table;
+use crate::table::TablePrinter;
 use crate::verbs::{outlast, service};
 use bytes::Bytes;
 use clap::Args;
@@ -17,7 +17,7 @@ use tenure_core::values;
 
 /// The arguments of `history`.
 #[derive(Debug, Args)]
-pub(crate) struct History {
+pub(crate) struct HistoryArgs {
     #[command(flatten)]
     of: Of,
     /// Maximum number of events.
@@ -31,7 +31,7 @@ pub(crate) struct History {
 
 /// The arguments of `watch`.
 #[derive(Debug, Args)]
-pub(crate) struct Watch {
+pub(crate) struct WatchArgs {
     #[command(flatten)]
     of: Of,
     #[command(flatten)]
@@ -56,7 +56,7 @@ struct Of {
 }
 
 /// Prints the last events, or with `--since` the first ones after that position.
-pub(crate) async fn history(history: &History) -> Result<(), Exit> {
+pub(crate) async fn history(history: &HistoryArgs) -> Result<(), Exit> {
     let client = service(&history.view.service)?;
     let recall = EventQuery {
         of: history.of.scope(),
@@ -82,7 +82,7 @@ pub(crate) async fn history(history: &History) -> Result<(), Exit> {
 }
 
 /// Prints events as they happen, from now on or from the given position.
-pub(crate) async fn watch(watch: &Watch) -> Result<(), Exit> {
+pub(crate) async fn watch(watch: &WatchArgs) -> Result<(), Exit> {
     let client = service(&watch.view.service)?;
     let mut watching = client.watch(watch.of.scope(), watch.of.since).await?;
     let mut table = head();
@@ -107,7 +107,7 @@ impl Of {
 }
 
 /// Prints events, the oldest first.
-fn print(seen: &Seen<EventPage>, table: &mut Table<7>, output: Output) -> Result<(), Exit> {
+fn print(seen: &Seen<EventPage>, table: &mut TablePrinter<7>, output: Output) -> Result<(), Exit> {
     let (past, now) = (&seen.value, seen.stamp);
     if past.is_cut {
         eprintln!("tenure: the server no longer has some earlier events");
@@ -119,8 +119,8 @@ fn print(seen: &Seen<EventPage>, table: &mut Table<7>, output: Output) -> Result
     }
 }
 
-fn head() -> Table<7> {
-    Table::new(["AGO", "EVENT", "LOCK", "MODE", "CLAIM", "HOLDER", "WHY"])
+fn head() -> TablePrinter<7> {
+    TablePrinter::new(["AGO", "EVENT", "LOCK", "MODE", "CLAIM", "HOLDER", "WHY"])
 }
 
 fn row(event: &Transition, now: ClusterTime) -> [String; 7] {

@@ -3,7 +3,7 @@
 use crate::args::{Output, View, prefix};
 use crate::exit::Exit;
 use crate::print::{age, joined, lines, list, word};
-use crate::table::Table;
+use crate::table::TablePrinter;
 use crate::web::{self, escaped};
 use clap::Args;
 use serde_json::Value;
@@ -15,7 +15,7 @@ const CUT: &str = "…";
 
 /// The arguments of `queue`.
 #[derive(Debug, Args)]
-pub(crate) struct Queue {
+pub(crate) struct QueueArgs {
     /// Only locks whose name begins with PREFIX.
     #[arg(value_name = "PREFIX", default_value = "", hide_default_value = true, value_parser = prefix)]
     prefix: String,
@@ -43,7 +43,7 @@ pub(crate) async fn sessions(sessions: &Sessions) -> Result<(), Exit> {
 }
 
 /// Lists the claims, the oldest first.
-pub(crate) async fn queue(queue: &Queue) -> Result<(), Exit> {
+pub(crate) async fn queue(queue: &QueueArgs) -> Result<(), Exit> {
     let head = ["TICKET", "WAITS", "CLIENT", "LOCKS", "BLOCKED BY"];
     let row = |one: &Value| {
         let (id, waits) = (word(&one["ticket"]), age(one["waiting_ms"].as_u64()));
@@ -66,7 +66,7 @@ async fn print_all<const N: usize>(
 ) -> Result<(), Exit> {
     let query = format!("{what}?limit={PAGE_MAX}&prefix={}", escaped(prefix));
     let first = web::in_zone(&view.service, &query);
-    let (mut path, mut table) = (first.clone(), Table::new(head));
+    let (mut path, mut table) = (first.clone(), TablePrinter::new(head));
     loop {
         let page = web::get(&view.service, &path).await?;
         match view.output {

@@ -11,7 +11,7 @@
 //! All of them start at once, while the lock is requested. The command waits until the wrapper lets
 //! it begin. If any of them is killed, the others notice it and the command ends.
 
-use crate::args::Lock;
+use crate::args::LockArgs;
 use crate::exit::Exit;
 use clap::{Args as _, FromArgMatches as _};
 use rustix::process::Signal;
@@ -40,15 +40,15 @@ const PASSED_ON: [Signal; 8] = [
 /// Parses `lock …` alone. To build the parser for all other commands takes a millisecond, each time
 /// that a script runs a command. Returns `None` for other commands, for `--help` and for invalid
 /// arguments: the common parser handles those.
-pub(crate) fn words(mut words: impl Iterator<Item = OsString>) -> Option<Lock> {
+pub(crate) fn words(mut words: impl Iterator<Item = OsString>) -> Option<LockArgs> {
     words.next().filter(|verb| verb == "lock")?;
-    let command = Lock::augment_args(clap::Command::new("lock").no_binary_name(true));
+    let command = LockArgs::augment_args(clap::Command::new("lock").no_binary_name(true));
     let words = command.try_get_matches_from(words).ok()?;
-    Lock::from_arg_matches(&words).ok()
+    LockArgs::from_arg_matches(&words).ok()
 }
 
 /// Runs the command under the lock. Returns the exit status.
-pub(crate) async fn run(lock: &Lock) -> Result<u8, Exit> {
+pub(crate) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
     match lock.attached {
         true => keeper::run(lock).await,
         false => wrapper::run(lock).await,

@@ -52,7 +52,7 @@ pub(crate) fn begin(format: LogFormat, default: &str) -> Result<(), Exit> {
         .with_env_filter(filter)
         // It would report errors by `eprintln!`, which panics if standard error is closed.
         .log_internal_errors(false)
-        .with_writer(|| messages::Lines);
+        .with_writer(|| messages::StderrWriter);
     match format {
         LogFormat::Text => log.with_timer(LinePrefix).init(),
         LogFormat::Json => {
@@ -117,7 +117,7 @@ pub(crate) fn notice(text: fmt::Arguments<'_>) {
 
 fn say(lines: &str) {
     // If standard error is closed, the message is lost.
-    drop(messages::Lines.write_all(lines.as_bytes()));
+    drop(messages::StderrWriter.write_all(lines.as_bytes()));
 }
 
 /// Adds the number of this server to all further lines.

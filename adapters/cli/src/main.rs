@@ -42,7 +42,7 @@ mod web;
 mod write;
 
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _};
-use commands::{Cli, Verb, run};
+use commands::{Cli, CliCommand, run};
 use exit::{Code, Exit};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -53,7 +53,7 @@ fn main() -> ExitCode {
     }
     if let Some(words) = lock::words(std::env::args_os().skip(1)) {
         let service = words.service.clone();
-        let done = service.begin().and_then(|()| run(Verb::Lock(words)));
+        let done = service.begin().and_then(|()| run(CliCommand::Lock(words)));
         return ended(done, Some(service.endpoints()));
     }
     let words = Cli::command().try_get_matches();

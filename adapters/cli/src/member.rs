@@ -1,11 +1,11 @@
 //! `member`: lists, adds, changes and removes the servers of the cluster.
 
 use crate::args::{Edit, MemberVerb, One, Output, Service, View};
-use crate::cluster::Servers;
+use crate::cluster::ClusterState;
 use crate::config::{MEMBER, ask, change, member_row, pairs, print_change, text};
 use crate::exit::Exit;
 use crate::print::{self, list};
-use crate::table::Table;
+use crate::table::TablePrinter;
 use crate::way;
 use crate::web::{self, Ask};
 use serde_json::Value;
@@ -199,7 +199,7 @@ async fn ls(View { service, output }: &View) -> Result<(), Exit> {
     if *output == Output::Json {
         return print::line(members);
     }
-    let servers = Servers::ask(&web::addresses(service).await?).await?;
+    let servers = ClusterState::ask(&web::addresses(service).await?).await?;
     let leader = servers.leader();
     let state = |member: &Value| {
         let id = member["id"].as_u64().unwrap_or_default();
@@ -219,7 +219,7 @@ async fn ls(View { service, output }: &View) -> Result<(), Exit> {
     let [staying, leaving, invitations] =
         ["members", "leaving", "invitations"].map(|name| list(&members[name]).iter());
     let staying = staying.map(|member| row(member, state(member)));
-    Table::new(head).page(staying.chain(leaving.map(|member| row(member, "leaves"))))?;
+    TablePrinter::new(head).page(staying.chain(leaving.map(|member| row(member, "leaves"))))?;
     print::lines(invitations.map(invitation_line))
 }
 

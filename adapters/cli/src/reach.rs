@@ -18,7 +18,7 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(1);
 const HELLO_PATIENCE: Duration = Duration::from_millis(300);
 
 /// The answer at one endpoint.
-pub(crate) struct Heard {
+pub(crate) struct EndpointAnswer {
     pub(crate) endpoint: String,
     /// The servers of the cluster, or why this endpoint did not answer.
     pub(crate) answer: Result<Servers, String>,
@@ -28,7 +28,7 @@ pub(crate) struct Heard {
 
 /// Asks all endpoints at once for the servers of the cluster. A server without a leader answers
 /// too.
-pub(crate) async fn ask_each(endpoints: &[String]) -> Vec<Heard> {
+pub(crate) async fn ask_each(endpoints: &[String]) -> Vec<EndpointAnswer> {
     let ask = |endpoint: &String| spawn(ask_one(endpoint.clone()));
     let asked: Vec<_> = endpoints.iter().map(ask).collect();
     let mut all = Vec::with_capacity(asked.len());
@@ -53,7 +53,7 @@ pub(crate) async fn first_answer(endpoints: &[String]) -> Option<Servers> {
     told.recv().await
 }
 
-async fn ask_one(endpoint: String) -> Heard {
+async fn ask_one(endpoint: String) -> EndpointAnswer {
     let mut is_refused = false;
     let answer = match way::dialer().dial(&endpoint, PATIENCE).await {
         Err(error) => {
@@ -67,7 +67,7 @@ async fn ask_one(endpoint: String) -> Heard {
             false => who_they_are(&endpoint).await,
         },
     };
-    Heard {
+    EndpointAnswer {
         endpoint,
         answer,
         is_refused,

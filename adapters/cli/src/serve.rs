@@ -19,7 +19,7 @@ use tenure_rt::sync::{Notify, watch};
 use tenure_rt::{block_on, clock, lock, select, spawn};
 use tenure_server::settings::path_in;
 use tenure_server::{
-    Counting, FoundingError, HostError, Join, JoinError, Origin, Proof, Server, Settings,
+    Counting, FoundingError, HostError, Join, JoinCredential, JoinError, Origin, Server, Settings,
     StartError, Status, TokenKey, messages,
 };
 
@@ -124,7 +124,7 @@ fn origin(serve: &Serve) -> Result<Origin, Exit> {
     if serve.join.is_empty() {
         return Ok(Origin::Remembered);
     }
-    let file = serve.token_file.clone().map(Proof::TokenFile);
+    let file = serve.token_file.clone().map(JoinCredential::TokenFile);
     Ok(Origin::Join(Join {
         addresses: serve.join.iter().map(Address::to_string).collect(),
         proof: match &serve.invite {
@@ -136,12 +136,12 @@ fn origin(serve: &Serve) -> Result<Origin, Exit> {
 
 /// An invitation, or `@` and a file that contains one. With a file, the list of processes does not
 /// show the secret.
-fn invitation(said: &str) -> Result<Proof, Exit> {
+fn invitation(said: &str) -> Result<JoinCredential, Exit> {
     if let Some(file) = said.strip_prefix('@') {
-        return Ok(Proof::TokenFile(file.into()));
+        return Ok(JoinCredential::TokenFile(file.into()));
     }
     let what = "--invite: not an invitation: `tenure member invite` prints one, tnr_…_…";
-    let invitation = Invitation::parse(said).map(Proof::Invitation);
+    let invitation = Invitation::parse(said).map(JoinCredential::Invitation);
     invitation.ok_or_else(|| Exit::usage(what))
 }
 

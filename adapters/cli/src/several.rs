@@ -77,7 +77,7 @@ pub(crate) fn make_shared_key(data: &Path) -> Result<(), Exit> {
 }
 
 /// A server reports that it leads, or its process has ended.
-enum News {
+enum ServerReport {
     Leads(u16),
     Gone(u16, Option<i32>),
 }
@@ -127,23 +127,23 @@ fn look_for_others(dev: &DevServers) -> Result<(), Exit> {
 }
 
 /// Passes on the reports of a server until its process ends.
-fn listen(member: u16, mut child: Child, tell: &mpsc::Sender<News>) {
+fn listen(member: u16, mut child: Child, tell: &mpsc::Sender<ServerReport>) {
     if let Some(stdout) = child.stdout.take() {
         for line in BufReader::new(stdout).lines().map_while(Result::ok) {
-            if line == "leads" && tell.blocking_send(News::Leads(member)).is_err() {
+            if line == "leads" && tell.blocking_send(ServerReport::Leads(member)).is_err() {
                 break;
             }
         }
     }
     let code = child.wait().ok().and_then(|status| status.code());
     // This fails if the process is ending.
-    drop(tell.blocking_send(News::Gone(member, code)));
+    drop(tell.blocking_send(ServerReport::Gone(member, code)));
 }
 
 async fn watch(
     dev: &DevServers,
     servers: &mut [Started],
-    mut news: mpsc::Receiver<News>,
+    mut news: mpsc::Receiver<ServerReport>,
 ) -> Result<(), Exit> {
     let (mut leader, mut lost_at) = (None, None);
     let mut stop = StopSignals::listen()?;
@@ -156,12 +156,12 @@ async fn watch(
             }
         };
         match told {
-            Some(News::Leads(member)) if leader != Some(member) => {
+            Some(ServerReport::Leads(member)) if leader != Some(member) => {
                 print(&leads(dev, member, servers, lost_at.take()));
                 leader = Some(member);
             }
-            Some(News::Leads(_)) => {}
-            Some(News::Gone(member, code)) => {
+            Some(ServerReport::Leads(_)) => {}
+            Some(ServerReport::Gone(member, code)) => {
                 if leader.is_none() && code.is_some_and(|code| code != 0) {
                     // The server did not start, and has printed why.
                     stop_all(servers, &mut news).await;
@@ -178,7 +178,7 @@ async fn watch(
 }
 
 /// Asks all servers to stop, and waits for them.
-async fn stop_all(servers: &mut [Started], news: &mut mpsc::Receiver<News>) {
+async fn stop_all(servers: &mut [Started], news: &mut mpsc::Receiver<ServerReport>) {
     for server in servers {
         server.stdin = None;
     }

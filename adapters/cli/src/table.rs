@@ -14,14 +14,14 @@ use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 const COLUMN_MAX: usize = HOLDER_BYTES_MAX;
 
 /// A table with `N` columns that is printed page by page.
-pub(crate) struct Table<const N: usize> {
+pub(crate) struct TablePrinter<const N: usize> {
     head: Option<[&'static str; N]>,
     widths: [usize; N],
     /// The width of the terminal. Output for programs is never cut.
     ends_at: Option<usize>,
 }
 
-impl<const N: usize> Table<N> {
+impl<const N: usize> TablePrinter<N> {
     pub(crate) fn new(head: [&'static str; N]) -> Self {
         Self::within(head, columns())
     }
@@ -123,10 +123,10 @@ pub(crate) fn paint(text: &str, tone: Tone) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Table, cut};
+    use super::{TablePrinter, cut};
 
-    fn table(ends_at: Option<usize>) -> Table<3> {
-        Table::within(["LOCK", "LEFT", "HOLDER"], ends_at)
+    fn table(ends_at: Option<usize>) -> TablePrinter<3> {
+        TablePrinter::within(["LOCK", "LEFT", "HOLDER"], ends_at)
     }
 
     #[test]

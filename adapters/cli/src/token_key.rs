@@ -2,14 +2,14 @@
 //! they run.
 
 use crate::args::{Service, path};
-use crate::cluster::{Servers, Status};
+use crate::cluster::{ClusterState, ReportedStatus};
 use crate::exit::Exit;
 use crate::print::{self, list};
 use crate::web;
 use clap::Args;
 use serde_json::Value;
 use std::path::PathBuf;
-use tenure_server::key::{self, Step};
+use tenure_server::key::{self, RotationStep};
 
 /// The arguments of `tenure token-key`.
 #[derive(Debug, Args)]
@@ -24,7 +24,7 @@ Servers use a changed file within 20 seconds. If only the file is mounted into a
 the container. Clients stay connected and keep their locks. A step may be repeated.
 If the key leaked, do not rotate it: until --drop it still gives full access. Stop
 all servers, create a new file, copy it to all, and start them.")]
-pub(crate) struct TokenKey {
+pub(crate) struct TokenKeyArgs {
     /// The file. Without a step it is created. Any program that can read it has full access.
     #[arg(value_parser = path())]
     file: PathBuf,
@@ -44,11 +44,11 @@ pub(crate) struct TokenKey {
     service: Service,
 }
 
-pub(crate) async fn token_key(words: &TokenKey) -> Result<(), Exit> {
+pub(crate) async fn token_key(words: &TokenKeyArgs) -> Result<(), Exit> {
     let step = match (words.add, words.swap, words.drop) {
-        (true, ..) => Step::Add,
-        (_, true, _) => Step::Swap,
-        (.., true) => Step::Drop,
+        (true, ..) => RotationStep::Add,
+        (_, true, _) => RotationStep::Swap,
+        (.., true) => RotationStep::Drop,
         _ => return key::make(&words.file).map(drop).map_err(Exit::config),
     };
     let next = step.check(&words.file).map_err(Exit::config)?;
@@ -60,38 +60,40 @@ pub(crate) async fn token_key(words: &TokenKey) -> Result<(), Exit> {
 }
 
 /// What happened, and what is next.
-const fn done(step: Step, has_changed: bool) -> &'static str {
+const fn done(step: RotationStep, has_changed: bool) -> &'static str {
     match step {
-        Step::Add | Step::Swap if !has_changed => {
+        RotationStep::Add | RotationStep::Swap if !has_changed => {
             "The file had this step already. `tenure doctor` names the servers that lack the newest file"
         }
-        Step::Drop if !has_changed => {
+        RotationStep::Drop if !has_changed => {
             "The file has only one key, so nothing changed. `tenure doctor` names the servers that lack the newest file"
         }
-        Step::Add => "The file has a new key. Copy it to every server; next: --swap",
-        Step::Swap => {
+        RotationStep::Add => "The file has a new key. Copy it to every server; next: --swap",
+        RotationStep::Swap => {
             "The new key signs. Copy the file to every server. 20 seconds later give all clients new API keys, \
              and those with a file of /ca.crt a new one; next: --drop"
         }
-        Step::Drop => "The old key is gone, and all old API keys. Copy the file to every server.",
+        RotationStep::Drop => {
+            "The old key is gone, and all old API keys. Copy the file to every server."
+        }
     }
 }
 
 /// Checks that no client would lose a lock by this step. `name` is the ID of the keys in the file.
-async fn are_ready(step: Step, name: &str, service: &Service) -> Result<(), Exit> {
+async fn are_ready(step: RotationStep, name: &str, service: &Service) -> Result<(), Exit> {
     let refused = |why: String| {
         let risk = "--lose-locks skips this check, and clients may lose their locks";
         Exit::refused(format!("the key stays: {why}. {risk}"))
     };
     let unasked = |exit: Exit| refused(format!("the servers can't be asked ({})", exit.message));
-    let asked = async { Servers::ask(&web::addresses(service).await?).await };
+    let asked = async { ClusterState::ask(&web::addresses(service).await?).await };
     let servers = match asked.await {
         Ok(servers) => servers,
         // A further key does no harm, and the next step asks again.
-        Err(_) if step == Step::Add => return Ok(()),
+        Err(_) if step == RotationStep::Add => return Ok(()),
         Err(exit) => return Err(unasked(exit)),
     };
-    if let Some((server, why)) = servers.down().next().filter(|_| step != Step::Add) {
+    if let Some((server, why)) = servers.down().next().filter(|_| step != RotationStep::Add) {
         let why = format!("server {} can't be asked ({why})", server.id);
         return Err(refused(why));
     }
@@ -99,7 +101,7 @@ async fn are_ready(step: Step, name: &str, service: &Service) -> Result<(), Exit
     if let Some(why) = servers.up().find_map(needs) {
         return Err(refused(why));
     }
-    if step == Step::Drop {
+    if step == RotationStep::Drop {
         let users = web::get(service, "/v1/users").await.map_err(unasked)?;
         let users = old_users(&users);
         if !users.is_empty() {
@@ -111,7 +113,7 @@ async fn are_ready(step: Step, name: &str, service: &Service) -> Result<(), Exit
 }
 
 /// Why a server is not ready for this step.
-fn needs(step: Step, name: &str, id: u64, status: &Status) -> Option<String> {
+fn needs(step: RotationStep, name: &str, id: u64, status: &ReportedStatus) -> Option<String> {
     if status.token_key != name {
         return Some(format!(
             "server {id} has another token key: copy the newer file to the other server, and wait 20 seconds. \
@@ -119,7 +121,7 @@ fn needs(step: Step, name: &str, id: u64, status: &Status) -> Option<String> {
         ));
     }
     match status.older_tokens {
-        _ if step != Step::Drop => None,
+        _ if step != RotationStep::Drop => None,
         Some(0) => None,
         Some(count) => Some(format!(
             "server {id} has locks and sessions from before the new key: {count}"
@@ -144,30 +146,31 @@ fn old_users(users: &Value) -> Vec<&str> {
 #[cfg(test)]
 mod tests {
     use super::{done, needs, old_users};
-    use crate::cluster::Status;
+    use crate::cluster::ReportedStatus;
     use serde_json::json;
-    use tenure_server::key::Step;
+    use tenure_server::key::RotationStep;
 
     #[test]
     fn a_key_is_dropped_only_when_no_lock_needs_it() {
         let status = |token_key: &str, older_tokens: Option<u64>| {
             let status = json!({ "token_key": token_key, "older_tokens": older_tokens });
-            serde_json::from_value::<Status>(status).expect("it is one")
+            serde_json::from_value::<ReportedStatus>(status).expect("it is one")
         };
         let why = |step, status| needs(step, "new+old", 3, &status).unwrap_or_default();
-        for step in [Step::Swap, Step::Drop] {
+        for step in [RotationStep::Swap, RotationStep::Drop] {
             let other = why(step, status("old+new", Some(0)));
             assert!(
                 other.starts_with("server 3 has another token key"),
                 "{other}"
             );
         }
-        assert_eq!(why(Step::Swap, status("new+old", None)), "");
-        assert_eq!(why(Step::Drop, status("new+old", Some(0))), "");
+        assert_eq!(why(RotationStep::Swap, status("new+old", None)), "");
+        assert_eq!(why(RotationStep::Drop, status("new+old", Some(0))), "");
         assert!(
-            why(Step::Drop, status("new+old", Some(2))).ends_with("from before the new key: 2")
+            why(RotationStep::Drop, status("new+old", Some(2)))
+                .ends_with("from before the new key: 2")
         );
-        assert!(why(Step::Drop, status("new+old", None)).contains("all servers sign"));
+        assert!(why(RotationStep::Drop, status("new+old", None)).contains("all servers sign"));
     }
 
     #[test]
@@ -186,7 +189,7 @@ mod tests {
 
     #[test]
     fn a_key_is_gone_only_if_there_was_one() {
-        assert!(done(Step::Drop, true).contains("is gone"));
-        assert!(done(Step::Drop, false).contains("nothing changed"));
+        assert!(done(RotationStep::Drop, true).contains("is gone"));
+        assert!(done(RotationStep::Drop, false).contains("nothing changed"));
     }
 }

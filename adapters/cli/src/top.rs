@@ -2,13 +2,13 @@
 //! user quits.
 
 use crate::args::Service;
-use crate::cluster::Servers;
+use crate::cluster::ClusterState;
 use crate::exit::{Code, Exit};
 use crate::print::{self, list};
 use crate::web;
 use clap::Args;
-use picture::{Contended, Picture, Seen};
-use screen::{Event, Screen};
+use picture::{ClusterSample, LockRow, Picture};
+use screen::{Screen, UserAction};
 use std::io::{self, IsTerminal as _};
 use std::pin::pin;
 use std::time::Duration;
@@ -82,9 +82,9 @@ async fn watch(looker: Looker) -> io::Result<()> {
         select! { biased;
             () = stop.asked() => return Ok(()),
             event = screen.event() => match event {
-                Some(Event::Sort(sort)) => picture.sort = sort,
-                Some(Event::Drawn) => {}
-                Some(Event::Quit) | None => return Ok(()),
+                Some(UserAction::Sort(sort)) => picture.sort = sort,
+                Some(UserAction::Drawn) => {}
+                Some(UserAction::Quit) | None => return Ok(()),
             },
             (looker, seen) = &mut looking => {
                 picture.take(seen);
@@ -94,7 +94,7 @@ async fn watch(looker: Looker) -> io::Result<()> {
     }
 }
 
-async fn look_after(pause: Duration, mut looker: Looker) -> (Looker, Result<Seen, Exit>) {
+async fn look_after(pause: Duration, mut looker: Looker) -> (Looker, Result<ClusterSample, Exit>) {
     clock::sleep(pause).await;
     let seen = looker.look(screen::size().1).await;
     (looker, seen)
@@ -110,8 +110,8 @@ struct Looker {
 
 impl Looker {
     /// Reads the state of the servers, and as many locks as fit on this many lines.
-    async fn look(&mut self, lines: u16) -> Result<Seen, Exit> {
-        let servers = Servers::ask(&self.addresses).await?;
+    async fn look(&mut self, lines: u16) -> Result<ClusterSample, Exit> {
+        let servers = ClusterState::ask(&self.addresses).await?;
         let when = clock::now();
         self.prefer(&servers);
         let limit = usize::from(lines).clamp(1, PAGE_MAX);
@@ -121,8 +121,8 @@ impl Looker {
         let query = format!("{locks}?sort=waiting%28%29&limit={limit}&stale={stale}");
         let page = web::get_at(&self.addresses, PATIENCE, &query).await?;
         let locks = list(&page["locks"]).iter();
-        Ok(Seen {
-            locks: locks.map(Contended::of).collect(),
+        Ok(ClusterSample {
+            locks: locks.map(LockRow::of).collect(),
             servers,
             when,
         })
@@ -130,7 +130,7 @@ impl Looker {
 
     /// Sorts the servers: the leader first, then by what they have applied, and unreachable ones
     /// last.
-    fn prefer(&mut self, servers: &Servers) {
+    fn prefer(&mut self, servers: &ClusterState) {
         let leader = servers.leader();
         let mut all: Vec<_> = servers.servers.iter().collect();
         all.sort_by_key(|server| {

@@ -4,7 +4,7 @@ use crate::args::{Service, View, duration};
 use crate::config::{ask, print_change, read, text};
 use crate::exit::{Code, Exit};
 use crate::print::{self, age, joined, list, word};
-use crate::table::Table;
+use crate::table::TablePrinter;
 use crate::web::escaped;
 use clap::{Args, Subcommand};
 use serde_json::Value;
@@ -41,7 +41,7 @@ pub(crate) enum UserVerb {
         #[arg(long, conflicts_with = "allow")]
         admin: bool,
         #[command(flatten)]
-        key: NewKey,
+        key: NewKeyArgs,
         #[command(flatten)]
         service: Service,
     },
@@ -51,7 +51,7 @@ pub(crate) enum UserVerb {
         #[arg(value_name = "USER")]
         name: String,
         #[command(flatten)]
-        key: NewKey,
+        key: NewKeyArgs,
         /// Invalidate the user's other API keys at once.
         #[arg(long)]
         only: bool,
@@ -69,7 +69,7 @@ pub(crate) enum UserVerb {
     /// Give a user a right.
     Allow {
         #[command(flatten)]
-        given: Given,
+        given: RightArgs,
         /// The most locks that the user can hold and wait for, in each zone; or `none`.
         #[arg(long, value_name = "N")]
         max_locks: Option<String>,
@@ -78,12 +78,12 @@ pub(crate) enum UserVerb {
         rate: Option<String>,
     },
     /// Remove a right from a user. To remove only a limit, allow the right again with the limit `none`.
-    Disallow(Given),
+    Disallow(RightArgs),
 }
 
 /// The options of a new API key.
 #[derive(Debug, Args)]
-pub(crate) struct NewKey {
+pub(crate) struct NewKeyArgs {
     /// Lifetime of the API key. Default: a year.
     #[arg(long, value_name = "TIME", value_parser = duration)]
     ttl: Option<Duration>,
@@ -94,7 +94,7 @@ pub(crate) struct NewKey {
 
 /// A right of a user.
 #[derive(Debug, Args)]
-pub(crate) struct Given {
+pub(crate) struct RightArgs {
     /// Name of the user, or a prefix and `*` for all users whose names begin so. `dfs+*` means dfs, and each user on whose behalf it acts.
     #[arg(value_name = "USER")]
     name: String,
@@ -155,7 +155,11 @@ fn given<'a>(right: &'a str, service: &'a Service) -> Vec<(&'static str, &'a str
     [("right", right)].into_iter().chain(zone).collect()
 }
 
-async fn change(of: &Given, verb: &str, limits: &[(&str, &Option<String>)]) -> Result<(), Exit> {
+async fn change(
+    of: &RightArgs,
+    verb: &str,
+    limits: &[(&str, &Option<String>)],
+) -> Result<(), Exit> {
     let path = format!("{}:{verb}", address(&of.name));
     let mut form = given(&of.right, &of.service);
     for (name, limit) in limits {
@@ -167,7 +171,7 @@ async fn change(of: &Given, verb: &str, limits: &[(&str, &Option<String>)]) -> R
 async fn new_key(
     path: &str,
     mut form: Vec<(&str, &str)>,
-    key: &NewKey,
+    key: &NewKeyArgs,
     service: &Service,
 ) -> Result<(), Exit> {
     let ttl = key.ttl.map(|ttl| format!("{}ms", ttl.as_millis()));
@@ -218,7 +222,7 @@ fn show(users: &Value) -> Result<(), Exit> {
         let keys = joined(list(&user["api_keys"]).iter().map(api_key), ", ");
         [word(&user["user"]), rights, keys]
     });
-    Table::new(["USER", "RIGHTS", "KEYS END IN"]).page(rows)
+    TablePrinter::new(["USER", "RIGHTS", "KEYS END IN"]).page(rows)
 }
 
 fn api_key(key: &Value) -> String {

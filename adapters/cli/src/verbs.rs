@@ -1,12 +1,14 @@
 //! The commands `acquire`, `release`, `explain`, `show` and `ls`.
 
-use crate::args::{Acquire, Claim, Explain, Ls, Output, Proved, Release, Service, Show, Ttl};
+use crate::args::{
+    AcquireArgs, ClaimArgs, Explain, GrantProofArgs, Ls, Output, ReleaseArgs, Service, Show, Ttl,
+};
 use crate::ended;
 use crate::exit::{Code, Exit};
 use crate::holder;
 use crate::print;
 use crate::shown;
-use crate::table::Table;
+use crate::table::TablePrinter;
 use crate::user;
 use crate::way;
 use bytes::Bytes;
@@ -64,7 +66,7 @@ pub(crate) async fn answered<T>(answer: impl Future<Output = T>) -> T {
 }
 
 /// The request of `lock` and `acquire`. `holder` is the default name.
-pub(crate) fn claim(client: &Client, claim: &Claim, holder: String) -> LockRequest {
+pub(crate) fn claim(client: &Client, claim: &ClaimArgs, holder: String) -> LockRequest {
     let holder = claim.holder.clone().unwrap_or(holder);
     let mode = claim.share.mode().unwrap_or(Mode::Exclusive);
     let mut names = claim.names.iter().cloned();
@@ -92,7 +94,7 @@ pub(crate) fn claim(client: &Client, claim: &Claim, holder: String) -> LockReque
 
 /// Writes the value of `--value` on the lock, and prints warnings about the grant. If the value
 /// can't be written, the lock is released.
-pub(crate) async fn proclaim(guard: Guard, claim: &Claim) -> Result<Guard, Exit> {
+pub(crate) async fn proclaim(guard: Guard, claim: &ClaimArgs) -> Result<Guard, Exit> {
     for warning in guard.grant().warnings() {
         eprintln!("tenure: warning: {warning}");
     }
@@ -113,7 +115,7 @@ pub(crate) fn who() -> String {
     holder::of(rustix::process::getpid(), "".as_ref())
 }
 
-pub(crate) async fn acquire(acquire: &Acquire) -> Result<(), Exit> {
+pub(crate) async fn acquire(acquire: &AcquireArgs) -> Result<(), Exit> {
     let client = Client::connect(options(&acquire.view.service, acquire.claim.key.as_ref()))?;
     let request = claim(&client, &acquire.claim, holder::parent()).no_renewal();
     let guard = request.wait(acquire.wait).acquire().await;
@@ -138,7 +140,7 @@ pub(crate) async fn explained(client: &Client, ask: Ask, output: Output) -> Resu
 }
 
 /// A client, and the proof of a grant for it.
-pub(crate) fn proved(grant: &Proved, service: &Service) -> Result<(Client, Proof), Exit> {
+pub(crate) fn proved(grant: &GrantProofArgs, service: &Service) -> Result<(Client, Proof), Exit> {
     if grant.token.key.is_some() && grant.key.is_none() {
         let why = "the token is bound to a key: add --key FILE";
         return Err(Exit::usage(why));
@@ -148,7 +150,7 @@ pub(crate) fn proved(grant: &Proved, service: &Service) -> Result<(Client, Proof
     Ok((client, proof))
 }
 
-pub(crate) async fn release(release: &Release) -> Result<(), Exit> {
+pub(crate) async fn release(release: &ReleaseArgs) -> Result<(), Exit> {
     let (client, proof) = proved(&release.grant, &release.service)?;
     let to = release.to.map(TicketId::new);
     if release.trial.explain {
@@ -192,7 +194,7 @@ pub(crate) async fn show(show: &Show) -> Result<(), Exit> {
 
 pub(crate) async fn ls(ls: &Ls) -> Result<(), Exit> {
     let client = service(&ls.view.service)?;
-    let mut table = Table::new(["LOCK", "MODE", "LEFT", "WAITING", "HOLDER"]);
+    let mut table = TablePrinter::new(["LOCK", "MODE", "LEFT", "WAITING", "HOLDER"]);
     let mut listing = Listing {
         prefix: ls.prefix.as_deref().map_or_else(Bytes::new, path_prefix),
         labels: ls.labels.clone(),

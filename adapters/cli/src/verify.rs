@@ -15,7 +15,7 @@ use tenure_core::token::TokenText;
 /// The arguments of `verify`.
 #[derive(Debug, Args)]
 #[group(id = "grant", args = ["token", "fence"], required = true, multiple = true)]
-pub(crate) struct Verify {
+pub(crate) struct VerifyArgs {
     /// Name of the lock.
     #[arg(value_name = "NAME", value_parser = name)]
     name: Key,
@@ -35,7 +35,7 @@ pub(crate) struct Verify {
 /// The arguments of `gate`.
 #[derive(Debug, Args)]
 #[group(id = "how", args = ["fence", "remove"], required = true)]
-pub(crate) struct Gate {
+pub(crate) struct GateArgs {
     /// Name of the lock; it need not be held.
     #[arg(value_name = "NAME", value_parser = name)]
     name: Key,
@@ -50,7 +50,7 @@ pub(crate) struct Gate {
 }
 
 /// Fails with exit code 1 if the grant does not hold.
-pub(crate) async fn verify(verify: &Verify) -> Result<(), Exit> {
+pub(crate) async fn verify(verify: &VerifyArgs) -> Result<(), Exit> {
     let grant = match (verify.fence, &verify.token) {
         (None, Some(token)) => ("token", token.to_string()),
         (fence, _) => ("fence", fence.unwrap_or_default().to_string()),
@@ -78,7 +78,7 @@ pub(crate) async fn verify(verify: &Verify) -> Result<(), Exit> {
     Err(Exit::refused(why))
 }
 
-pub(crate) async fn gate(gate: &Gate) -> Result<(), Exit> {
+pub(crate) async fn gate(gate: &GateArgs) -> Result<(), Exit> {
     let client = service(&gate.service)?;
     let key = gate.name.clone();
     let Some(fence) = gate.fence else {

@@ -9,7 +9,7 @@ use std::sync::OnceLock;
 use tenure_client::{Options, api_key_in};
 use tenure_core::values::{Address, bare};
 use tenure_rt::net::Dialer;
-use tenure_server::Root;
+use tenure_server::RootAccess;
 use tenure_server::settings::is_loopback;
 
 /// The variable with the API key, or with `@` and the name of a file that contains it.
@@ -58,7 +58,7 @@ pub(crate) fn begin_invited(invitation: &str) {
 
 fn as_root(root: &Path) -> Result<Way, Exit> {
     let about = Exit::about(Code::Config, format!("--root {}", root.display()));
-    let opened = Root::open(root).map_err(about)?;
+    let opened = RootAccess::open(root).map_err(about)?;
     let members = opened.members.into_iter();
     Ok(Way {
         endpoints: members.map(|member| member.client).collect(),

@@ -11,7 +11,7 @@ use tenure_client::{Ask, Key, Leader, Tags, Version};
 /// The arguments of `write`.
 #[derive(Debug, Args)]
 #[group(id = "what", args = ["value", "labels", "taints"], required = true, multiple = true)]
-pub(crate) struct Write {
+pub(crate) struct WriteArgs {
     /// Name of the lock; it need not be held.
     #[arg(value_name = "NAME", value_parser = name)]
     name: Key,
@@ -43,7 +43,7 @@ pub(crate) struct Observe {
     view: View,
 }
 
-pub(crate) async fn write(write: &Write) -> Result<(), Exit> {
+pub(crate) async fn write(write: &WriteArgs) -> Result<(), Exit> {
     let client = service(&write.service)?;
     let wanted = tenure_client::Write {
         expect: write.if_version.map(Version::new),

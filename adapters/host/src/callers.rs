@@ -21,11 +21,11 @@ pub(crate) struct Connections {
 struct Connection {
     replies: Box<dyn Replies>,
     /// The requests whose last reply is still to come.
-    waiting: BTreeMap<u64, Waiting>,
+    waiting: BTreeMap<u64, TimedRequest>,
     touched: bool,
 }
 
-struct Waiting {
+struct TimedRequest {
     since: HostTime,
     /// The metric for the time until the next reply.
     measured: Histogram,
@@ -59,7 +59,7 @@ impl Connections {
     /// Registers the request `tag`. Returns false if its connection has ended.
     pub(crate) fn asked(&mut self, tag: Tag, request: &Request, now: HostTime) -> bool {
         let ask = &request.ask;
-        let waiting = Waiting {
+        let waiting = TimedRequest {
             since: now,
             measured: self.metrics.of(ask).clone(),
             in_line: self.metrics.zones.waits(request.zone).clone(),

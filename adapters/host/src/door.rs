@@ -1,7 +1,7 @@
 //! The bounded queues through which connections reach the node. A full queue leads to an answer.
 
 use crate::host::HostError;
-use crate::metrics::Refused;
+use crate::metrics::RefusedConnections;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tenure_core::ids::{Boot, NodeId, Slot, Tag};
@@ -67,17 +67,17 @@ pub(crate) enum FromCaller {
     /// The token keys have changed, and the IDs of the cluster's certificate authorities.
     Secrets(Secrets, Vec<String>),
     /// Asks how many grants and sessions are older than a moment.
-    Age(Option<Moment>, oneshot::Sender<Age>),
+    Age(Option<LogInstant>, oneshot::Sender<Age>),
 }
 
 /// A position in the log, and the cluster's time there.
-pub type Moment = (Slot, ClusterTime);
+pub type LogInstant = (Slot, ClusterTime);
 
 /// The answer to [`NodeSender::age`].
 #[derive(Clone, Debug)]
 pub struct Age {
     /// The current moment.
-    pub now: Moment,
+    pub now: LogInstant,
     /// The number of grants and sessions that began at or before the given moment, and have not
     /// ended.
     pub older: usize,
@@ -95,7 +95,7 @@ pub struct NodeSender {
     peers: mpsc::Sender<FromPeer>,
     callers: mpsc::Sender<FromCaller>,
     conns: Arc<AtomicU64>,
-    refused: Refused,
+    refused: RefusedConnections,
 }
 
 impl NodeSender {
@@ -107,7 +107,7 @@ impl NodeSender {
             peers,
             callers,
             conns: Arc::default(),
-            refused: Refused::new(),
+            refused: RefusedConnections::new(),
         };
         let inbox = Inbox {
             peers: from_peers,
@@ -117,7 +117,7 @@ impl NodeSender {
     }
 
     /// The metric that counts refused connections.
-    pub const fn refused(&self) -> &Refused {
+    pub const fn refused(&self) -> &RefusedConnections {
         &self.refused
     }
 
@@ -184,7 +184,7 @@ impl NodeSender {
     /// # Errors
     ///
     /// The server is stopping.
-    pub async fn age(&self, than: Option<Moment>) -> Result<Age, Stopped> {
+    pub async fn age(&self, than: Option<LogInstant>) -> Result<Age, Stopped> {
         let (tell, told) = oneshot::channel();
         self.ask(FromCaller::Age(than, tell)).await?;
         told.await.map_err(|_| Stopped)

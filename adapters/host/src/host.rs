@@ -1,12 +1,12 @@
 //! The loop that runs the node.
 
 use crate::callers::Connections;
-use crate::door::{Age, FromCaller, FromPeer, Inbox, Moment};
+use crate::door::{Age, FromCaller, FromPeer, Inbox, LogInstant};
 use crate::log::{Keeper, Log};
 use crate::metrics::{Metrics, OfNode, as_gauge};
 use crate::peers::Peers;
 use crate::published::Publisher;
-use crate::snapshots::{Event, Job, Snapshots};
+use crate::snapshots::{JobResult, SnapshotJob, SnapshotThread};
 use crate::syncer::{SyncMode, Syncer};
 use std::collections::VecDeque;
 use std::io;
@@ -119,7 +119,7 @@ pub struct Host<N, L: Log, P> {
     me: NodeId,
     node: N,
     /// Stands before `log`, so that its thread has ended when the data directory is released.
-    snapshots: Snapshots<TruncationOf<L>>,
+    snapshots: SnapshotThread<TruncationOf<L>>,
     log: L,
     peers: P,
     inbox: Inbox,
@@ -149,7 +149,7 @@ pub struct Host<N, L: Log, P> {
     /// The truncation that follows.
     truncate: Option<(Slot, SnapshotId)>,
     /// An event of the snapshot thread that ended a wait.
-    event: Option<Event<TruncationOf<L>>>,
+    event: Option<JobResult<TruncationOf<L>>>,
     /// The space on the disk, as last reported to the node.
     space: Space,
     /// Wakes the loop at the earliest of its deadlines.
@@ -164,7 +164,7 @@ pub struct Host<N, L: Log, P> {
     from_peers: Vec<FromPeer>,
     from_callers: Vec<FromCaller>,
     /// Questions about age, which are answered after all earlier inputs.
-    asked_age: Vec<(Option<Moment>, oneshot::Sender<Age>)>,
+    asked_age: Vec<(Option<LogInstant>, oneshot::Sender<Age>)>,
 }
 
 impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
@@ -174,7 +174,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
         Self {
             me: options.me,
             node,
-            snapshots: Snapshots::none(),
+            snapshots: SnapshotThread::none(),
             log,
             peers,
             inbox,
@@ -250,7 +250,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
         let Some(why) = self.failed else {
             return Ok(());
         };
-        self.snapshots = Snapshots::none(); // ends what they do now, which may fail
+        self.snapshots = SnapshotThread::none(); // ends what they do now, which may fail
         self.log.close().map_err(disk("synced"))?;
         Err(why)
     }
@@ -308,9 +308,9 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
                     received,
                 } => self.store_chunk((slot, index), bytes, received),
                 // If the thread has too many jobs, the machine is dropped here.
-                Output::Retire(machine) => drop(self.snapshots.begin(Job::Retire(machine))),
+                Output::Retire(machine) => drop(self.snapshots.begin(SnapshotJob::Retire(machine))),
                 // If the thread does not take this job, the next snapshot drops the abandoned one.
-                Output::SnapshotAbandoned => drop(self.snapshots.begin(Job::GiveUp)),
+                Output::SnapshotAbandoned => drop(self.snapshots.begin(SnapshotJob::GiveUp)),
                 Output::SnapshotDone { id, chunks, keep } => self.end_snapshot(id, chunks, keep),
                 Output::Truncate { upto, snapshot } => self.truncate = Some((upto, snapshot)),
                 Output::LoadChunk { id, index } => self.load_chunk(id, index),

@@ -25,7 +25,7 @@ mod seldom;
 mod snapshots;
 mod syncer;
 
-pub use door::{Age, Conn, Full, Moment, NodeSender, Replies, Stopped};
+pub use door::{Age, Conn, Full, LogInstant, NodeSender, Replies, Stopped};
 pub use host::{Host, HostError, Options, Status, Steps};
 pub use log::{Appended, Group, Keeper, Kept, Log, NoKeeper};
 pub use metrics::Metrics;

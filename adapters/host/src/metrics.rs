@@ -27,7 +27,7 @@ mod syncs;
 mod zones;
 
 use contention::Contention;
-pub use refused::{Refusal, Refused};
+pub use refused::{Refusal, RefusedConnections};
 pub(crate) use syncs::Syncs;
 use zones::Zones;
 

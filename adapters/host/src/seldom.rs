@@ -9,10 +9,10 @@ const TOLD_A_SECOND: u32 = 10;
 
 /// Lets ten lines a second through, and counts the others.
 #[derive(Debug, Default)]
-pub struct Seldom(Mutex<Second>);
+pub struct Seldom(Mutex<LogRateWindow>);
 
 #[derive(Debug, Default)]
-struct Second {
+struct LogRateWindow {
     number: u64,
     told: u32,
     untold: u64,

@@ -24,7 +24,7 @@ const LOADS_MAX: usize = 8 * MEMBERS_MAX;
 const JOBS_MAX: usize = SNAPSHOT_CHUNKS_OPEN + 5 + LOADS_MAX;
 
 /// A job for the thread.
-pub(crate) enum Job<T> {
+pub(crate) enum SnapshotJob<T> {
     Chunk(Slot, u32, Bytes, Option<Received>),
     Done(SnapshotId, u32, Vec<SnapshotId>),
     GiveUp,
@@ -35,7 +35,7 @@ pub(crate) enum Job<T> {
 }
 
 /// The result of a job.
-pub(crate) enum Event<T> {
+pub(crate) enum JobResult<T> {
     Stored(Slot, u32),
     Kept(SnapshotId, Kept),
     Loaded(SnapshotId, u32, io::Result<Option<Bytes>>),
@@ -46,16 +46,16 @@ pub(crate) enum Event<T> {
 }
 
 /// The handle of the thread.
-pub(crate) struct Snapshots<T> {
-    jobs: Option<SyncSender<Job<T>>>,
-    events: mpsc::Receiver<Event<T>>,
+pub(crate) struct SnapshotThread<T> {
+    jobs: Option<SyncSender<SnapshotJob<T>>>,
+    events: mpsc::Receiver<JobResult<T>>,
     /// The kinds of the jobs under way. The thread ends them in this order.
-    open: VecDeque<Discriminant<Job<T>>>,
+    open: VecDeque<Discriminant<SnapshotJob<T>>>,
     stopping: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl<T> Job<T> {
+impl<T> SnapshotJob<T> {
     /// How many jobs of this kind may be under way. Each kind has its own limit, so that none of them
     /// fills the queue.
     const fn limit(&self) -> usize {
@@ -67,7 +67,7 @@ impl<T> Job<T> {
     }
 }
 
-impl<T: Send + 'static> Snapshots<T> {
+impl<T: Send + 'static> SnapshotThread<T> {
     /// Begins without a thread.
     pub(crate) fn none() -> Self {
         Self {
@@ -90,7 +90,7 @@ impl<T: Send + 'static> Snapshots<T> {
         let work = move || {
             for job in jobs {
                 let event = run(&mut keeper, job);
-                let failed = matches!(event, Event::Failed(..));
+                let failed = matches!(event, JobResult::Failed(..));
                 // The receiver is gone when the server stops.
                 if tell.blocking_send(event).is_err() || failed || stop.load(Ordering::Relaxed) {
                     return;
@@ -111,7 +111,7 @@ impl<T: Send + 'static> Snapshots<T> {
 
     /// Passes a job to the thread. Returns false if there is no thread, or if too many jobs of this
     /// kind are under way.
-    pub(crate) fn begin(&mut self, job: Job<T>) -> bool {
+    pub(crate) fn begin(&mut self, job: SnapshotJob<T>) -> bool {
         let Some(jobs) = &self.jobs else {
             return false;
         };
@@ -126,7 +126,7 @@ impl<T: Send + 'static> Snapshots<T> {
     }
 
     /// The result of a finished job, if there is one.
-    pub(crate) fn take_event(&mut self) -> Option<Event<T>> {
+    pub(crate) fn take_event(&mut self) -> Option<JobResult<T>> {
         match self.events.try_recv() {
             Ok(event) => Some(self.note(event)),
             Err(TryRecvError::Empty) => None,
@@ -135,7 +135,7 @@ impl<T: Send + 'static> Snapshots<T> {
     }
 
     /// Waits for the result of a job. Without a thread it never returns.
-    pub(crate) async fn ended(&mut self) -> Event<T> {
+    pub(crate) async fn ended(&mut self) -> JobResult<T> {
         match self.events.recv().await {
             Some(event) => self.note(event),
             None if self.jobs.is_some() => gone(),
@@ -143,18 +143,18 @@ impl<T: Send + 'static> Snapshots<T> {
         }
     }
 
-    fn note(&mut self, event: Event<T>) -> Event<T> {
+    fn note(&mut self, event: JobResult<T>) -> JobResult<T> {
         self.open.pop_front();
         event
     }
 }
 
-fn gone<T>() -> Event<T> {
+fn gone<T>() -> JobResult<T> {
     let error = io::Error::other("the snapshot thread has ended");
-    Event::Failed("kept", error)
+    JobResult::Failed("kept", error)
 }
 
-impl<T> Drop for Snapshots<T> {
+impl<T> Drop for SnapshotThread<T> {
     fn drop(&mut self) {
         // Waits for the job under way. The data directory is free only afterwards.
         self.stopping.store(true, Ordering::Relaxed);
@@ -168,30 +168,32 @@ impl<T> Drop for Snapshots<T> {
     }
 }
 
-fn run<K: Keeper>(keeper: &mut K, job: Job<K::Truncation>) -> Event<K::Truncation> {
+fn run<K: Keeper>(keeper: &mut K, job: SnapshotJob<K::Truncation>) -> JobResult<K::Truncation> {
     let (doing, event) = match job {
-        Job::Chunk(slot, index, bytes, received) => {
+        SnapshotJob::Chunk(slot, index, bytes, received) => {
             if let Some(received) = received {
                 keeper.receive(received);
             }
             let written = keeper.chunk(slot, index, &bytes);
-            ("written", written.map(|()| Event::Stored(slot, index)))
+            ("written", written.map(|()| JobResult::Stored(slot, index)))
         }
-        Job::Done(id, chunks, keep) => {
+        SnapshotJob::Done(id, chunks, keep) => {
             let kept = keeper.done(id, chunks, &keep);
-            ("made durable", kept.map(|kept| Event::Kept(id, kept)))
+            ("made durable", kept.map(|kept| JobResult::Kept(id, kept)))
         }
-        Job::GiveUp => ("given up", keeper.give_up().map(|()| Event::Done)),
-        Job::Load(id, index) => return Event::Loaded(id, index, keeper.load(id, index)),
-        Job::Truncate(mut truncation) => {
+        SnapshotJob::GiveUp => ("given up", keeper.give_up().map(|()| JobResult::Done)),
+        SnapshotJob::Load(id, index) => {
+            return JobResult::Loaded(id, index, keeper.load(id, index));
+        }
+        SnapshotJob::Truncate(mut truncation) => {
             let done = keeper.truncate(&mut truncation);
-            ("truncated", done.map(|()| Event::Truncated(truncation)))
+            ("truncated", done.map(|()| JobResult::Truncated(truncation)))
         }
-        Job::Tidy => ("truncated", keeper.tidy().map(|()| Event::Done)),
-        Job::Retire(machine) => {
+        SnapshotJob::Tidy => ("truncated", keeper.tidy().map(|()| JobResult::Done)),
+        SnapshotJob::Retire(machine) => {
             drop(machine);
-            return Event::Done;
+            return JobResult::Done;
         }
     };
-    event.unwrap_or_else(|error| Event::Failed(doing, error))
+    event.unwrap_or_else(|error| JobResult::Failed(doing, error))
 }

@@ -36,17 +36,17 @@ const FAST: Duration = Duration::from_micros(140);
 /// How many syncs are considered.
 const RECENT: usize = 128;
 
-type Outcome = io::Result<Duration>;
-type Syncing = Pin<Box<dyn Future<Output = Outcome> + Send>>;
-type Job<G> = (G, oneshot::Sender<Outcome>);
+type SyncResult = io::Result<Duration>;
+type Syncing = Pin<Box<dyn Future<Output = SyncResult> + Send>>;
+type SyncJob<G> = (G, oneshot::Sender<SyncResult>);
 
 /// Syncs one group at a time.
 pub(crate) struct Syncer<G> {
     mode: SyncMode,
-    recent: Recent,
+    recent: SlowSyncDetector,
     /// The metrics for the duration of syncs.
     measured: Syncs,
-    thread: Option<mpsc::SyncSender<Job<G>>>,
+    thread: Option<mpsc::SyncSender<SyncJob<G>>>,
     /// The sync that is under way, with the last record of its group.
     in_flight: Option<(Syncing, Option<RecordNo>)>,
     /// The result of the last sync, until it is taken.
@@ -57,7 +57,7 @@ impl<G: Group> Syncer<G> {
     pub(crate) fn new(mode: SyncMode, measured: Syncs) -> Self {
         Self {
             mode,
-            recent: Recent::default(),
+            recent: SlowSyncDetector::default(),
             measured,
             thread: None,
             in_flight: None,
@@ -143,14 +143,14 @@ impl<G: Group> Syncer<G> {
     }
 }
 
-fn timed<G: Group>(group: G) -> Outcome {
+fn timed<G: Group>(group: G) -> SyncResult {
     let begin = clock::now();
     group.sync()?;
     Ok(clock::now().since(begin))
 }
 
-fn start_thread<G: Group>() -> io::Result<mpsc::SyncSender<Job<G>>> {
-    let (hand, jobs) = mpsc::sync_channel::<Job<G>>(1);
+fn start_thread<G: Group>() -> io::Result<mpsc::SyncSender<SyncJob<G>>> {
+    let (hand, jobs) = mpsc::sync_channel::<SyncJob<G>>(1);
     std::thread::Builder::new()
         .name("log-sync".to_owned())
         .spawn(move || {
@@ -164,13 +164,13 @@ fn start_thread<G: Group>() -> io::Result<mpsc::SyncSender<Job<G>>> {
 
 /// The durations of the last syncs.
 #[derive(Default)]
-struct Recent {
+struct SlowSyncDetector {
     durations: Vec<Duration>,
     next: usize,
     is_slow: bool,
 }
 
-impl Recent {
+impl SlowSyncDetector {
     fn note(&mut self, duration: Duration) {
         if self.durations.len() < RECENT {
             self.durations.push(duration);
@@ -198,12 +198,12 @@ impl Recent {
 
 #[cfg(test)]
 mod tests {
-    use super::{RECENT, Recent};
+    use super::{RECENT, SlowSyncDetector};
     use std::time::Duration;
 
     #[test]
     fn a_disk_is_slow_when_its_syncs_are_and_fast_when_they_are_again() {
-        let mut recent = Recent::default();
+        let mut recent = SlowSyncDetector::default();
         for _ in 0..RECENT {
             recent.note(Duration::from_micros(30));
         }
@@ -224,7 +224,7 @@ mod tests {
 
     #[test]
     fn one_slow_sync_of_a_hundred_changes_nothing() {
-        let mut recent = Recent::default();
+        let mut recent = SlowSyncDetector::default();
         for turn in 0..10 * RECENT {
             let slow = turn % RECENT == 7;
             recent.note(Duration::from_micros(if slow { 5_000 } else { 30 }));

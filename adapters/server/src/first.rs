@@ -6,7 +6,7 @@
 
 use crate::founding_file;
 use crate::join;
-use crate::key::{self, KeyError};
+use crate::key::{self, TokenKeyError};
 use crate::members_file;
 use crate::server::StartError;
 use crate::settings::{Origin, Settings, TokenKey};
@@ -86,7 +86,7 @@ pub(crate) async fn owner(
 
 /// The token key, if it exists before this server has data. An invited server gets it with the
 /// answer to its join. A server that founds a cluster alone makes it later.
-pub(crate) fn known_key(settings: &Settings) -> Result<Option<Secrets>, KeyError> {
+pub(crate) fn known_key(settings: &Settings) -> Result<Option<Secrets>, TokenKeyError> {
     match &settings.token_key {
         TokenKey::Own(path) if !path.exists() => Ok(None),
         key => key::load(key).map(Some),

@@ -33,7 +33,7 @@ pub enum GivenFileError {
 }
 
 /// The folder, with the content of the files that are in use.
-pub(crate) struct Folder {
+pub(crate) struct CertificateFolder {
     path: PathBuf,
     /// How often the files are compared with those in use.
     look_every: Duration,
@@ -46,7 +46,7 @@ pub(crate) struct Folder {
     warned: Duration,
 }
 
-impl Folder {
+impl CertificateFolder {
     /// Reads the files.
     pub(crate) fn open(
         path: &Path,
@@ -171,7 +171,7 @@ pub(crate) fn show_end(registry: &Registry, given: Given) {
 
 #[cfg(test)]
 mod tests {
-    use super::{Folder, GivenFileError};
+    use super::{CertificateFolder, GivenFileError};
     use bytes::BytesMut;
     use rcgen::{CertificateParams, KeyPair, date_time_ymd};
     use std::time::Duration;
@@ -200,11 +200,11 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
         let given = Given::default();
         let away = folder.path().join("away");
         assert!(matches!(
-            Folder::open(&away, &given, Duration::MAX),
+            CertificateFolder::open(&away, &given, Duration::MAX),
             Err(GivenFileError::Read { .. })
         ));
-        let mut read =
-            Folder::open(folder.path(), &given, Duration::MAX).expect("nothing is wrong");
+        let mut read = CertificateFolder::open(folder.path(), &given, Duration::MAX)
+            .expect("nothing is wrong");
         assert_eq!(given.ends(), None);
         std::fs::write(folder.path().join("tls.crt"), "nothing").expect("there is room");
         let error = read.look().expect_err("it is no certificate").to_string();
@@ -242,7 +242,8 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
     fn a_hundred_new_certificates_and_authorities_end_no_connection() {
         let folder = tempfile::tempdir().expect("there is room");
         let given = Given::default();
-        let mut read = Folder::open(folder.path(), &given, Duration::MAX).expect("it is empty");
+        let mut read =
+            CertificateFolder::open(folder.path(), &given, Duration::MAX).expect("it is empty");
         let write = |name: &str, text: &str| {
             std::fs::write(folder.path().join(name), text).expect("there is room");
         };
@@ -271,7 +272,8 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
     fn a_certificate_that_ends_soon_is_logged_once_a_day() {
         let folder = tempfile::tempdir().expect("there is room");
         let given = Given::default();
-        let mut read = Folder::open(folder.path(), &given, Duration::MAX).expect("it is empty");
+        let mut read =
+            CertificateFolder::open(folder.path(), &given, Duration::MAX).expect("it is empty");
         read.warn();
         // The first of these certificates has ended, and the other one has not.
         for (year, is_logged) in [(2000, true), (2100, false)] {
@@ -292,7 +294,7 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
     #[test]
     fn no_file_takes_back_what_another_one_said() {
         let folder = tempfile::tempdir().expect("there is room");
-        let mut read = Folder::open(folder.path(), &Given::default(), Duration::MAX)
+        let mut read = CertificateFolder::open(folder.path(), &Given::default(), Duration::MAX)
             .expect("nothing is wrong");
         let write = |name: &str, text: &str| {
             std::fs::write(folder.path().join(name), text).expect("there is room");

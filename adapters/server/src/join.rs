@@ -6,7 +6,7 @@
 
 use crate::key::{self, text_in};
 use crate::security::{self, Security};
-use crate::settings::{Join, Proof};
+use crate::settings::{Join, JoinCredential};
 use serde_json::Value;
 use std::io;
 use std::net::SocketAddr;
@@ -124,11 +124,11 @@ pub(crate) async fn join(
     }
 }
 
-fn proof(proof: &Proof) -> Result<(&'static str, String), JoinError> {
+fn proof(proof: &JoinCredential) -> Result<(&'static str, String), JoinError> {
     match proof {
-        Proof::Id(id) => Ok(("id", id.to_string())),
-        Proof::TokenFile(path) => Ok(("secret", invitation(path)?)),
-        Proof::Invitation(invitation) => Ok(("secret", invitation.digits().to_owned())),
+        JoinCredential::Id(id) => Ok(("id", id.to_string())),
+        JoinCredential::TokenFile(path) => Ok(("secret", invitation(path)?)),
+        JoinCredential::Invitation(invitation) => Ok(("secret", invitation.digits().to_owned())),
     }
 }
 

@@ -33,7 +33,7 @@ const ACL_BYTES_MAX: usize = 64 << 10;
 
 /// Why the token key is not available.
 #[derive(Debug, thiserror::Error)]
-pub enum KeyError {
+pub enum TokenKeyError {
     /// The file cannot be read or created.
     #[error("token key {0}: {1}")]
     Io(PathBuf, io::Error),
@@ -52,8 +52,8 @@ pub enum KeyError {
 }
 
 /// For `map_err` after a system call for the key in `path`.
-fn failed(path: &Path) -> impl Fn(io::Error) -> KeyError {
-    move |error| KeyError::Io(path.to_owned(), error)
+fn failed(path: &Path) -> impl Fn(io::Error) -> TokenKeyError {
+    move |error| TokenKeyError::Io(path.to_owned(), error)
 }
 
 /// Why a text is not a token key.
@@ -86,9 +86,9 @@ pub(crate) fn in_data(data: &Path) -> PathBuf {
 /// # Errors
 ///
 /// The file is missing or unreadable.
-pub fn load(key: &TokenKey) -> Result<Secrets, KeyError> {
+pub fn load(key: &TokenKey) -> Result<Secrets, TokenKeyError> {
     match key {
-        TokenKey::Shared(path) if !path.exists() => Err(KeyError::Missing(path.clone())),
+        TokenKey::Shared(path) if !path.exists() => Err(TokenKeyError::Missing(path.clone())),
         TokenKey::Own(path) if !path.exists() => make(path),
         TokenKey::Shared(path) | TokenKey::Own(path) => read(path),
     }
@@ -126,7 +126,7 @@ pub async fn id_at(dialer: &Dialer, address: SocketAddr, name: &str) -> Option<S
 /// # Errors
 ///
 /// The file exists already, or cannot be written.
-pub fn make(path: &Path) -> Result<Secrets, KeyError> {
+pub fn make(path: &Path) -> Result<Secrets, TokenKeyError> {
     let made = Secrets::new(draw().map_err(failed(path))?);
     put(path, &made).map_err(failed(path))?;
     Ok(made)
@@ -157,7 +157,7 @@ fn put(path: &Path, secrets: &Secrets) -> io::Result<()> {
 /// # Errors
 ///
 /// The file exists already, or cannot be written.
-pub(crate) fn keep(path: &Path, secrets: &Secrets) -> Result<(), KeyError> {
+pub(crate) fn keep(path: &Path, secrets: &Secrets) -> Result<(), TokenKeyError> {
     let folder = path.parent().map_or(Ok(()), fs::create_dir_all);
     let kept = folder.and_then(|()| put(path, secrets));
     kept.map_err(failed(path))
@@ -192,9 +192,9 @@ fn sync_folder(path: &Path) -> io::Result<()> {
 }
 
 /// Reads an existing file.
-pub(crate) fn read(path: &Path) -> Result<Secrets, KeyError> {
+pub(crate) fn read(path: &Path) -> Result<Secrets, TokenKeyError> {
     let text = text_in(path).map_err(failed(path))?;
-    parse(&text).map_err(|wrong| KeyError::Garbage(path.to_owned(), wrong))
+    parse(&text).map_err(|wrong| TokenKeyError::Garbage(path.to_owned(), wrong))
 }
 
 /// The text in a file with a secret.
@@ -240,7 +240,7 @@ pub(crate) fn second_of(secrets: &Secrets) -> Option<(Second, [u8; 32])> {
 /// A step of a rotation, which changes the file. Each step must reach all servers before the next
 /// one.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Step {
+pub enum RotationStep {
     /// Adds a new key, whose tokens are accepted too.
     Add,
     /// Computes new tokens from the new key. Those of the old one are still accepted.
@@ -249,14 +249,14 @@ pub enum Step {
     Drop,
 }
 
-impl Step {
+impl RotationStep {
     /// Changes the file of a token key. Its owner and its access rights stay the same. A repeated step
     /// changes nothing.
     ///
     /// # Errors
     ///
     /// Another step is next, or the file cannot be read or written. It stays as it was.
-    pub fn take(self, path: &Path) -> Result<(), KeyError> {
+    pub fn take(self, path: &Path) -> Result<(), TokenKeyError> {
         let next = self.next(path, &read(path)?)?;
         replace(path, &next).map_err(failed(path))
     }
@@ -266,15 +266,15 @@ impl Step {
     ///
     /// # Errors
     ///
-    /// The same as for [`Step::take`].
-    pub fn check(self, path: &Path) -> Result<Option<String>, KeyError> {
+    /// The same as for [`RotationStep::take`].
+    pub fn check(self, path: &Path) -> Result<Option<String>, TokenKeyError> {
         let now = read(path)?;
         let next = self.next(path, &now)?;
         Ok((next != now).then(|| id(&now)))
     }
 
-    fn next(self, path: &Path, now: &Secrets) -> Result<Secrets, KeyError> {
-        let wrong = |has| KeyError::Step(path.to_owned(), has);
+    fn next(self, path: &Path, now: &Secrets) -> Result<Secrets, TokenKeyError> {
+        let wrong = |has| TokenKeyError::Step(path.to_owned(), has);
         let first = now.token_key();
         match (self, second_of(now)) {
             (Self::Add, None) => {

@@ -21,9 +21,9 @@ mod web;
 
 pub use given::GivenFileError;
 pub use join::{JoinError, invitation};
-pub use root::{Root, RootError};
+pub use root::{RootAccess, RootError};
 pub use server::{Server, StartError};
-pub use settings::{Join, Origin, Proof, Settings, SettingsError, TokenKey};
+pub use settings::{Join, JoinCredential, Origin, Settings, SettingsError, TokenKey};
 pub use tenure_disk::{Counters, Counting};
 pub use tenure_host::{HostError, Status};
 pub use tenure_http::ask;

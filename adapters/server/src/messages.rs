@@ -48,9 +48,9 @@ pub fn flush() {
 
 /// Writes whole lines to standard error. After a call to [`begin`] it never blocks.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Lines;
+pub struct StderrWriter;
 
-impl Write for Lines {
+impl Write for StderrWriter {
     fn write(&mut self, lines: &[u8]) -> io::Result<usize> {
         match MESSAGES.get() {
             Some(messages) => messages.add(lines),
@@ -65,7 +65,7 @@ impl Write for Lines {
 }
 
 struct Messages {
-    queue: Mutex<Queue>,
+    queue: Mutex<StderrBuffer>,
     /// Notified when there are lines to write.
     news: Condvar,
     /// Notified when lines were written.
@@ -74,7 +74,7 @@ struct Messages {
 }
 
 #[derive(Default)]
-struct Queue {
+struct StderrBuffer {
     lines: Vec<u8>,
     /// Whether the thread is writing other lines.
     is_writing: bool,
@@ -99,7 +99,7 @@ impl Messages {
         Ok(messages)
     }
 
-    fn queue(&self) -> MutexGuard<'_, Queue> {
+    fn queue(&self) -> MutexGuard<'_, StderrBuffer> {
         tenure_rt::lock(&self.queue)
     }
 
@@ -120,7 +120,7 @@ impl Messages {
         let mut lines = Vec::new();
         loop {
             {
-                let waits = |queue: &mut Queue| queue.lines.is_empty();
+                let waits = |queue: &mut StderrBuffer| queue.lines.is_empty();
                 let queue = self.news.wait_while(self.queue(), waits);
                 let mut queue = queue.unwrap_or_else(PoisonError::into_inner);
                 std::mem::swap(&mut queue.lines, &mut lines);
@@ -139,13 +139,13 @@ impl Messages {
     }
 
     fn flush(&self, patience: Duration) {
-        let waits = |queue: &mut Queue| queue.is_writing || !queue.lines.is_empty();
+        let waits = |queue: &mut StderrBuffer| queue.is_writing || !queue.lines.is_empty();
         let queue = self.queue();
         drop(self.written.wait_timeout_while(queue, patience, waits));
     }
 }
 
-impl Queue {
+impl StderrBuffer {
     fn leave_out(&mut self, lines: u64) {
         self.left_out += lines;
         LEFT_OUT.inc_by(lines);

@@ -1,7 +1,7 @@
 //! Access for operators who can read a server's token key. It needs no user, so it also works at a
 //! server that has no majority and cannot know the current users.
 
-use crate::key::{self, KeyError};
+use crate::key::{self, TokenKeyError};
 use crate::members_file;
 use crate::settings::{Settings, SettingsError, TokenKey};
 use std::path::{Path, PathBuf};
@@ -22,7 +22,7 @@ pub enum RootError {
     NoKey,
     /// The token key is missing, or this account may not read it.
     #[error(transparent)]
-    Key(#[from] KeyError),
+    Key(#[from] TokenKeyError),
     /// The certificate cannot be created.
     #[error(transparent)]
     Certificate(#[from] IssueError),
@@ -30,7 +30,7 @@ pub enum RootError {
 
 /// The access of such an operator.
 #[derive(Debug)]
-pub struct Root {
+pub struct RootAccess {
     /// Connects to the servers, and proves that the operator has the token key.
     pub dialer: Dialer,
     /// The IDs of the cluster's certificate authorities, 32 hex digits each: two during a rotation
@@ -40,7 +40,7 @@ pub struct Root {
     pub members: Vec<Member>,
 }
 
-impl Root {
+impl RootAccess {
     /// Gets access from a server's data directory or configuration file.
     ///
     /// # Errors

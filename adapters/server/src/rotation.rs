@@ -12,7 +12,7 @@ use tenure_core::machine::command::Client;
 use tenure_core::node::input::{Query, Request};
 use tenure_core::node::output::Reply;
 use tenure_core::node::{Second, Secrets};
-use tenure_host::{Moment, NodeSender, Published, Replies, Stopped};
+use tenure_host::{LogInstant, NodeSender, Published, Replies, Stopped};
 use tenure_http::{Keyring, Keyrings};
 use tenure_rt::net::{Dialer, resolve};
 use tenure_rt::sync::{oneshot, watch};
@@ -36,7 +36,7 @@ pub(crate) struct Rotation {
     all_sign: bool,
     /// Grants and sessions that began at or before this moment may have tokens of the old key. None
     /// if the moment is unknown.
-    all_sign_since: Option<Moment>,
+    all_sign_since: Option<LogInstant>,
     /// Whether all servers are known to have the same keys.
     is_agreed: bool,
     /// The last problem that was logged.
@@ -248,7 +248,7 @@ fn goes_back(now: &Secrets, next: &Secrets) -> bool {
 /// grants and sessions for which any server has computed a token.
 async fn is_up_to_date(sender: &NodeSender) -> Result<bool, Stopped> {
     let (tell, told) = oneshot::channel();
-    let conn = sender.open(Box::new(Heard(Some(tell)))).await?;
+    let conn = sender.open(Box::new(ReplySink(Some(tell)))).await?;
     let request = Request {
         zone: ZoneId::default(),
         principal: Principal::Itself,
@@ -265,9 +265,9 @@ async fn is_up_to_date(sender: &NodeSender) -> Result<bool, Stopped> {
 }
 
 /// Receives one reply.
-struct Heard(Option<oneshot::Sender<Reply>>);
+struct ReplySink(Option<oneshot::Sender<Reply>>);
 
-impl Replies for Heard {
+impl Replies for ReplySink {
     fn deliver(&mut self, _: u64, reply: Reply) {
         if let Some(tell) = self.0.take() {
             // The caller may be gone.

@@ -3,7 +3,7 @@
 use crate::boot;
 use crate::find;
 use crate::first::{self, BootstrapListeners};
-use crate::given::{self, Folder};
+use crate::given::{self, CertificateFolder};
 use crate::key;
 use crate::log::FileLog;
 use crate::members_file;
@@ -291,7 +291,7 @@ impl Listening {
         }
         let given = Given::with_names(settings.names.clone());
         let folder = settings.certificates.as_deref();
-        let folder = folder.map(|path| Folder::open(path, &given, settings.look_every));
+        let folder = folder.map(|path| CertificateFolder::open(path, &given, settings.look_every));
         let folder = folder.transpose()?;
         Ok(Self {
             peers: listen(peers, Listener::bind).await?,

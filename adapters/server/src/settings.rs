@@ -32,7 +32,7 @@ mod names;
 mod origin;
 
 pub use names::host_name;
-pub use origin::{Join, Origin, Proof, TokenKey, is_loopback};
+pub use origin::{Join, JoinCredential, Origin, TokenKey, is_loopback};
 
 /// The default HTTP port of a development server. The port for native clients is one higher, and
 /// that for peers two higher.
@@ -82,7 +82,7 @@ pub struct Settings {
 /// The fields of the file. All others are errors.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct File {
+struct SettingsFile {
     cluster: Option<String>,
     id: Option<u64>,
     data: PathBuf,
@@ -132,7 +132,8 @@ impl Settings {
     ///
     /// The text is invalid.
     pub fn parse(text: &str, path: &Path) -> Result<Self, SettingsError> {
-        let file: File = toml::from_str(text).map_err(|error| parse_error(&error, text, path))?;
+        let file: SettingsFile =
+            toml::from_str(text).map_err(|error| parse_error(&error, text, path))?;
         let settings = file.settings(path.parent().unwrap_or(Path::new(".")));
         settings.map_err(|what| SettingsError::new(path, what))
     }
@@ -273,7 +274,7 @@ fn own_line(config: &Config) -> Member {
     own.expect("a configuration holds its own server").clone()
 }
 
-impl File {
+impl SettingsFile {
     /// Checks the fields. Relative paths start at `folder`.
     fn settings(&self, folder: &Path) -> Result<Settings, String> {
         let (origin, member) = self.origin(folder)?;
@@ -376,8 +377,12 @@ impl JoinFile {
             address_in("join", "addresses", address)?;
         }
         let proof = match (&self.token_file, self.id) {
-            (Some(file), None) => Some(Proof::TokenFile(beside(folder, "token_file", file)?)),
-            (None, Some(id)) => Some(Proof::Id(NodeId::new(id))),
+            (Some(file), None) => Some(JoinCredential::TokenFile(beside(
+                folder,
+                "token_file",
+                file,
+            )?)),
+            (None, Some(id)) => Some(JoinCredential::Id(NodeId::new(id))),
             (None, None) => None,
             (Some(_), Some(_)) => {
                 let message = "join: use either `token_file`, with an invitation, or the \

@@ -1,6 +1,6 @@
 //! Runs HTTP on its own thread and runtime, so that parsing requests does not delay the node.
 
-use crate::given::Folder;
+use crate::given::CertificateFolder;
 use crate::rotation::Rotation;
 use std::io;
 use std::net::SocketAddr;
@@ -15,7 +15,7 @@ use tenure_rt::{block_on, clock, select, spawn};
 const LAST_WORD_PATIENCE: Duration = Duration::from_secs(1);
 
 /// The work of the HTTP thread when the server is ready.
-type Work = (Served, Rotation);
+type HttpTasks = (Served, Rotation);
 
 /// How to make handshakes: with TLS or without. None until this is known.
 type Greeting = Option<Option<Acceptor>>;
@@ -24,7 +24,7 @@ type Greeting = Option<Option<Acceptor>>;
 pub(crate) struct Web {
     /// How to make handshakes. Until this is known, connections wait.
     greets: watch::Sender<Greeting>,
-    serve: oneshot::Sender<Work>,
+    serve: oneshot::Sender<HttpTasks>,
     waits: watch::Sender<String>,
     ended: oneshot::Receiver<()>,
 }
@@ -34,7 +34,10 @@ pub(crate) struct Serving(oneshot::Receiver<()>);
 
 impl Web {
     /// Listens at `address`, and checks the certificates in `folder`. Both must not delay the node.
-    pub(crate) async fn listen(address: SocketAddr, folder: Option<Folder>) -> io::Result<Self> {
+    pub(crate) async fn listen(
+        address: SocketAddr,
+        folder: Option<CertificateFolder>,
+    ) -> io::Result<Self> {
         let (tell, listens) = oneshot::channel();
         let (serve, what) = oneshot::channel();
         let (greets, greeting) = watch::channel(None);
@@ -98,7 +101,7 @@ impl Serving {
 async fn run(
     address: SocketAddr,
     tell: oneshot::Sender<io::Result<()>>,
-    (mut greeting, what): (watch::Receiver<Greeting>, oneshot::Receiver<Work>),
+    (mut greeting, what): (watch::Receiver<Greeting>, oneshot::Receiver<HttpTasks>),
     why: watch::Receiver<String>,
 ) -> io::Result<()> {
     let (told, listener) = match Listener::bind(address).await {

@@ -12,7 +12,7 @@ pub(crate) const ADVANCED: &str = "Advanced";
 
 /// The arguments of `lock` and `acquire`.
 #[derive(Debug, Args)]
-pub(crate) struct Claim {
+pub(crate) struct ClaimArgs {
     /// Name of the lock, such as deploy/prod or '{env="prod", shard=5u8}'. Of several locks it takes all or none.
     #[arg(value_name = "NAME", required = true, value_parser = name)]
     pub(crate) names: Vec<Key>,
@@ -79,7 +79,7 @@ impl Share {
 
 /// A grant and its proof.
 #[derive(Debug, Args)]
-pub(crate) struct Proved {
+pub(crate) struct GrantProofArgs {
     /// Name of the lock; of several that were taken together, the first one that `tenure acquire` printed.
     #[arg(value_name = "NAME", value_parser = name)]
     pub(crate) name: Key,

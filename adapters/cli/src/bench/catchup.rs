@@ -6,10 +6,10 @@
 //! duration of an acquire before that, while the follower is away, while it catches up, and
 //! afterwards.
 
-use super::native::{self, Client};
-use super::own::Own;
+use super::native::{self, NativeClient};
+use super::own::LocalCluster;
 use super::report::Samples;
-use super::{Bench, Outcome, Speaks, no_service, results};
+use super::{Bench, BenchResult, Speaks, no_service, results};
 use crate::exit::Exit;
 use rustix::process::Signal;
 use std::io;
@@ -35,7 +35,7 @@ const STOP: usize = PHASES.len();
 
 /// The result of the measurement.
 #[derive(Debug)]
-pub(super) struct Report {
+pub(super) struct CatchUpReport {
     clients: u32,
     /// How many slots the follower was behind when it was started again.
     behind: u64,
@@ -43,8 +43,8 @@ pub(super) struct Report {
     samples: [Samples; STOP],
 }
 
-pub(super) async fn measure(bench: &Bench) -> Result<Report, Exit> {
-    let mut own = Own::start_for_faults(bench, "--catch-up").await?;
+pub(super) async fn measure(bench: &Bench) -> Result<CatchUpReport, Exit> {
+    let mut own = LocalCluster::start_for_faults(bench, "--catch-up").await?;
     let leader = own.leader().await?;
     let away = (leader + 1) % own.count();
     let mut stay = own.endpoints(Speaks::Native);
@@ -59,7 +59,7 @@ pub(super) async fn measure(bench: &Bench) -> Result<Report, Exit> {
     let (behind, lasted) = phases(&mut own, leader, away, seconds, &phase).await?;
     let mut noted = results(clients).await?;
     let of_phase = |at: usize| Samples::sorted(noted.iter_mut().map(|one| take(&mut one[at])));
-    Ok(Report {
+    Ok(CatchUpReport {
         clients: bench.clients,
         behind,
         lasted,
@@ -70,7 +70,7 @@ pub(super) async fn measure(bench: &Bench) -> Result<Report, Exit> {
 /// Runs all phases. `leader` and `away` are the indexes of the leader and the follower. Returns how
 /// far the follower was behind, and the duration of each phase.
 async fn phases(
-    own: &mut Own,
+    own: &mut LocalCluster,
     leader: usize,
     away: usize,
     seconds: Duration,
@@ -102,7 +102,7 @@ async fn phases(
 
 /// Waits until the logs of all servers but `away` begin above `slot`. A log keeps the entries above
 /// the second newest snapshot.
-async fn log_goes(own: &Own, away: usize, slot: u64) -> Result<(), Exit> {
+async fn log_goes(own: &LocalCluster, away: usize, slot: u64) -> Result<(), Exit> {
     let until = clock::now().plus(PATIENCE);
     while clock::now() < until {
         let mut all = true;
@@ -135,8 +135,8 @@ async fn meet(leader: SocketAddr, away: SocketAddr) -> Result<(), Exit> {
 }
 
 /// Connects a client that holds its part of the locks.
-async fn begin(number: u32, count: u32, endpoint: SocketAddr) -> io::Result<Client> {
-    let mut client = Client::connect(endpoint, &format!("bench/{number}")).await?;
+async fn begin(number: u32, count: u32, endpoint: SocketAddr) -> io::Result<NativeClient> {
+    let mut client = NativeClient::connect(endpoint, &format!("bench/{number}")).await?;
     for lock in 0..count {
         client.hold(&format!("held/{number}/{lock}")).await?;
     }
@@ -144,7 +144,7 @@ async fn begin(number: u32, count: u32, endpoint: SocketAddr) -> io::Result<Clie
 }
 
 /// Runs a client until the end. Returns its samples for each phase.
-async fn cycles(mut client: Client, phase: Arc<AtomicUsize>) -> io::Result<[Samples; STOP]> {
+async fn cycles(mut client: NativeClient, phase: Arc<AtomicUsize>) -> io::Result<[Samples; STOP]> {
     let mut samples: [Samples; STOP] = Default::default();
     loop {
         let before = phase.load(Ordering::Relaxed);
@@ -158,7 +158,7 @@ async fn cycles(mut client: Client, phase: Arc<AtomicUsize>) -> io::Result<[Samp
     }
 }
 
-impl Report {
+impl CatchUpReport {
     fn rows(&self) -> impl Iterator<Item = (&str, f64, [f64; 5])> {
         PHASES.into_iter().enumerate().map(|(at, name)| {
             let (seconds, samples) = (self.lasted[at].as_secs_f64(), &self.samples[at]);
@@ -169,7 +169,7 @@ impl Report {
     }
 }
 
-impl Outcome for Report {
+impl BenchResult for CatchUpReport {
     fn json(&self) -> String {
         let row = |(name, seconds, [rate, p50, p99, p999, worst]): (&str, f64, [f64; 5])| {
             let name = name.replace(' ', "_");
@@ -199,8 +199,8 @@ impl Outcome for Report {
 
 #[cfg(test)]
 mod tests {
-    use super::{Report, STOP, Samples};
-    use crate::bench::Outcome as _;
+    use super::{CatchUpReport, STOP, Samples};
+    use crate::bench::BenchResult as _;
     use std::time::Duration;
 
     #[test]
@@ -208,7 +208,7 @@ mod tests {
         let mut samples: [Samples; STOP] = Default::default();
         let us = Duration::from_micros;
         samples[2].note(us(1500), us(3000));
-        let report = Report {
+        let report = CatchUpReport {
             clients: 2,
             behind: 9,
             lasted: [Duration::from_secs(1); STOP],

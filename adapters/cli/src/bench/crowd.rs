@@ -2,9 +2,9 @@
 //! wait for a lock, and by many that follow its events, all over HTTP at one server. Also measures
 //! how much memory each of them takes at the server.
 
-use super::http::Conn;
-use super::own::{Own, PATIENCE};
-use super::turns::{ROUNDS, Turns};
+use super::http::HttpConnection;
+use super::own::{LocalCluster, PATIENCE};
+use super::turns::{Comparison, ROUNDS};
 use super::{Bench, Speaks, count, no_service};
 use crate::exit::Exit;
 use std::io;
@@ -19,7 +19,7 @@ const LOOK: Duration = Duration::from_millis(20);
 /// The files and connections that the bench needs besides those of its clients and the crowd.
 const OWN_DESCRIPTORS: usize = 64;
 
-pub(super) async fn measure(bench: &Bench) -> Result<Turns, Exit> {
+pub(super) async fn measure(bench: &Bench) -> Result<Comparison, Exit> {
     let (waiters, listeners) = (bench.waiters, bench.listeners);
     let needed = waiters + listeners + bench.clients as usize + OWN_DESCRIPTORS;
     let allowed = descriptors::raise();
@@ -29,9 +29,9 @@ pub(super) async fn measure(bench: &Bench) -> Result<Turns, Exit> {
         );
         return Err(Exit::config(message));
     }
-    let own = Own::start(bench).await?;
+    let own = LocalCluster::start(bench).await?;
     let at = own.endpoints(Speaks::Http)[0];
-    let mut holder = Conn::connect(at).await.map_err(no_service)?;
+    let mut holder = HttpConnection::connect(at).await.map_err(no_service)?;
     let take = request("POST", &format!("/v1/locks/{LOCK}?ttl=none"), at);
     holder.ask(&[&take]).await.map_err(no_service)?;
     let (mut rounds, mut first) = (Vec::new(), None);
@@ -56,7 +56,7 @@ pub(super) async fn measure(bench: &Bench) -> Result<Turns, Exit> {
         rounds.push([alone, beside]);
     }
     let (a_waiter, a_listener) = first.unwrap_or_default();
-    Ok(Turns {
+    Ok(Comparison {
         clients: bench.clients,
         sides: ["alone", "beside the crowd"],
         rounds,
@@ -85,10 +85,10 @@ async fn open(
     at: SocketAddr,
     method: &str,
     target: impl Fn(usize) -> String,
-) -> io::Result<Vec<Conn>> {
+) -> io::Result<Vec<HttpConnection>> {
     let mut all = Vec::with_capacity(count);
     for number in 0..count {
-        let mut one = Conn::connect(at).await?;
+        let mut one = HttpConnection::connect(at).await?;
         one.say(&[&request(method, &target(number), at)]).await?;
         all.push(one);
     }
@@ -97,7 +97,7 @@ async fn open(
 
 /// Makes `count` clients follow events: half of them those of the lock, and half those of its whole
 /// folder, which costs a server more.
-async fn listen(count: usize, at: SocketAddr) -> io::Result<Vec<Conn>> {
+async fn listen(count: usize, at: SocketAddr) -> io::Result<Vec<HttpConnection>> {
     let of = ["lock=crowd/one", "prefix=crowd/"];
     let events = |number: usize| format!("/v1/events?{}", of[number % 2]);
     let mut all = open(count, at, "GET", events).await?;
@@ -109,7 +109,7 @@ async fn listen(count: usize, at: SocketAddr) -> io::Result<Vec<Conn>> {
 
 /// Waits until `count` clients wait for the lock.
 async fn all_wait(count: usize, at: SocketAddr) -> Result<(), Exit> {
-    let mut asks = Conn::connect(at).await.map_err(no_service)?;
+    let mut asks = HttpConnection::connect(at).await.map_err(no_service)?;
     let look = request("GET", &format!("/v1/locks/{LOCK}"), at);
     let wanted = format!("\"waiting\":{count}}}");
     let until = clock::now().plus(PATIENCE);

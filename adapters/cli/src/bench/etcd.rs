@@ -1,9 +1,9 @@
 //! `tenure bench --etcd PROGRAM`: runs the same cycles in turn with Tenure and with as many servers
 //! of etcd, through the JSON gateway of etcd.
 
-use super::http::{Conn, text_of};
-use super::own::{Folder, Own, PATIENCE, Process, free_ports};
-use super::turns::{ROUNDS, Turns};
+use super::http::{HttpConnection, text_of};
+use super::own::{ChildGuard, LocalCluster, PATIENCE, TempFolder, free_ports};
+use super::turns::{Comparison, ROUNDS};
 use super::{Bench, Speaks, Target, count, count_at, no_service};
 use crate::exit::{Code, Exit};
 use std::io;
@@ -21,15 +21,15 @@ use tenure_rt::net::Dialer;
 const KEY_LETTERS: usize = 8;
 
 /// Running etcd servers. Dropping this ends them and removes their files.
-struct Cluster {
-    processes: Vec<Process>,
-    folder: Folder,
+struct EtcdCluster {
+    processes: Vec<ChildGuard>,
+    folder: TempFolder,
     endpoints: Vec<SocketAddr>,
 }
 
-pub(super) async fn measure(bench: &Bench, program: &Path) -> Result<Turns, Exit> {
-    let own = Own::start(bench).await?;
-    let etcd = Cluster::start(bench, program).await?;
+pub(super) async fn measure(bench: &Bench, program: &Path) -> Result<Comparison, Exit> {
+    let own = LocalCluster::start(bench).await?;
+    let etcd = EtcdCluster::start(bench, program).await?;
     let mut rounds = Vec::new();
     for _ in 0..ROUNDS {
         let ours = count(bench, Speaks::Http, &own).await?;
@@ -41,7 +41,7 @@ pub(super) async fn measure(bench: &Bench, program: &Path) -> Result<Turns, Exit
         };
         rounds.push([ours, count_at(bench, target, None).await?]);
     }
-    Ok(Turns {
+    Ok(Comparison {
         clients: bench.clients,
         sides: ["tenure", "etcd"],
         rounds,
@@ -49,10 +49,10 @@ pub(super) async fn measure(bench: &Bench, program: &Path) -> Result<Turns, Exit
     })
 }
 
-impl Cluster {
+impl EtcdCluster {
     async fn start(bench: &Bench, program: &Path) -> Result<Self, Exit> {
         let name = format!("etcd-bench-{}", std::process::id());
-        let folder = Folder(bench.data.join(name));
+        let folder = TempFolder(bench.data.join(name));
         let no_ports = || Exit::system("no free ports for etcd");
         let port = free_ports(bench.servers).ok_or_else(no_ports)?;
         let at = |server: u16, kind: u16| {
@@ -82,7 +82,7 @@ impl Cluster {
                 .stdout(Stdio::null())
                 .spawn();
             let about = Exit::about(Code::Config, format!("--etcd {}", program.display()));
-            cluster.processes.push(Process(child.map_err(about)?));
+            cluster.processes.push(ChildGuard(child.map_err(about)?));
         }
         cluster.serves().await?;
         Ok(cluster)
@@ -93,7 +93,7 @@ impl Cluster {
         let until = clock::now().plus(PATIENCE);
         for endpoint in &self.endpoints {
             loop {
-                let first = async { Client::connect(*endpoint, 0).await?.cycle().await };
+                let first = async { EtcdClient::connect(*endpoint, 0).await?.cycle().await };
                 match first.await {
                     Ok(_) => break,
                     Err(error) if clock::now() >= until => return Err(no_service(error)),
@@ -106,16 +106,19 @@ impl Cluster {
 }
 
 /// A client with a lease, like the clients of etcd itself.
-pub(super) struct Client {
-    conn: Conn,
+pub(super) struct EtcdClient {
+    conn: HttpConnection,
     host: String,
     /// The name of the lock and the lease, as JSON.
     wanted: String,
 }
 
-impl Client {
+impl EtcdClient {
     pub(super) async fn connect(endpoint: SocketAddr, number: u32) -> io::Result<Self> {
-        let (mut conn, host) = (Conn::connect(endpoint).await?, endpoint.to_string());
+        let (mut conn, host) = (
+            HttpConnection::connect(endpoint).await?,
+            endpoint.to_string(),
+        );
         let granted = post(&mut conn, &host, "/v3/lease/grant", r#"{"TTL":3600}"#).await?;
         let (lease, name) = (text_of(&granted, "ID")?, format!("{number:0KEY_LETTERS$}"));
         let wanted = format!(r#"{{"name":"{name}","lease":"{lease}"}}"#);
@@ -133,7 +136,7 @@ impl Client {
     }
 }
 
-async fn post(conn: &mut Conn, host: &str, path: &str, body: &str) -> io::Result<String> {
+async fn post(conn: &mut HttpConnection, host: &str, path: &str, body: &str) -> io::Result<String> {
     let length = body.len();
     let head = format!("POST {path} HTTP/1.1\r\nHost: {host}\r\nContent-Length: {length}\r\n\r\n");
     conn.ask(&[&head, body]).await

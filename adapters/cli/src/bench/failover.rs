@@ -4,9 +4,9 @@
 //! silent. At the same moment a client asks another server for a lock. The result is the time until
 //! that client gets it, which only a new leader can have granted.
 
-use super::native::Client;
-use super::own::Own;
-use super::{Bench, Outcome, Speaks, no_service};
+use super::native::NativeClient;
+use super::own::LocalCluster;
+use super::{Bench, BenchResult, Speaks, no_service};
 use crate::exit::Exit;
 use rustix::process::Signal;
 use std::time::Duration;
@@ -17,22 +17,22 @@ const SETTLE: Duration = Duration::from_millis(500);
 
 /// The duration of each failover, the shortest first.
 #[derive(Debug)]
-pub(super) struct Report {
+pub(super) struct FailoverReport {
     servers: usize,
     killed: Vec<Duration>,
     stopped: Vec<Duration>,
 }
 
-pub(super) async fn measure(bench: &Bench, times: u16) -> Result<Report, Exit> {
-    let mut own = Own::start_for_faults(bench, "--failover").await?;
-    Ok(Report {
+pub(super) async fn measure(bench: &Bench, times: u16) -> Result<FailoverReport, Exit> {
+    let mut own = LocalCluster::start_for_faults(bench, "--failover").await?;
+    Ok(FailoverReport {
         servers: own.count(),
         killed: all(&mut own, Signal::KILL, times).await?,
         stopped: all(&mut own, Signal::STOP, times).await?,
     })
 }
 
-async fn all(own: &mut Own, fault: Signal, times: u16) -> Result<Vec<Duration>, Exit> {
+async fn all(own: &mut LocalCluster, fault: Signal, times: u16) -> Result<Vec<Duration>, Exit> {
     let mut took = Vec::new();
     for _ in 0..times {
         took.push(one(own, fault).await?);
@@ -42,11 +42,11 @@ async fn all(own: &mut Own, fault: Signal, times: u16) -> Result<Vec<Duration>, 
 }
 
 /// Measures one failover, after `fault` has killed or stopped the leader.
-async fn one(own: &mut Own, fault: Signal) -> Result<Duration, Exit> {
+async fn one(own: &mut LocalCluster, fault: Signal) -> Result<Duration, Exit> {
     let leader = own.leader().await?;
     let other = (leader + 1) % own.count();
     let endpoint = own.endpoints(Speaks::Native)[other];
-    let client = Client::connect(endpoint, "bench/failover").await;
+    let client = NativeClient::connect(endpoint, "bench/failover").await;
     let mut client = client.map_err(no_service)?;
     clock::sleep(SETTLE).await;
     let begin = clock::now();
@@ -60,7 +60,7 @@ async fn one(own: &mut Own, fault: Signal) -> Result<Duration, Exit> {
     Ok(took)
 }
 
-impl Report {
+impl FailoverReport {
     /// For each fault the number of failovers, their median and the worst, in milliseconds.
     fn rows(&self) -> [(&'static str, usize, f64, f64); 2] {
         let millis = |took: Option<&Duration>| took.map_or(0.0, Duration::as_secs_f64) * 1000.0;
@@ -71,7 +71,7 @@ impl Report {
     }
 }
 
-impl Outcome for Report {
+impl BenchResult for FailoverReport {
     fn json(&self) -> String {
         let row = |(name, _, middle, worst)| {
             format!("\"{name}_p50_ms\":{middle:.1},\"{name}_worst_ms\":{worst:.1}")
@@ -92,13 +92,13 @@ impl Outcome for Report {
 
 #[cfg(test)]
 mod tests {
-    use super::Report;
-    use crate::bench::Outcome as _;
+    use super::FailoverReport;
+    use crate::bench::BenchResult as _;
     use std::time::Duration;
 
     #[test]
     fn the_figures_stand_side_by_side() {
-        let report = Report {
+        let report = FailoverReport {
             servers: 3,
             killed: [20, 30, 90].map(Duration::from_millis).to_vec(),
             stopped: [300, 400].map(Duration::from_millis).to_vec(),

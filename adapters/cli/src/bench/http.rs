@@ -9,13 +9,13 @@ use tenure_rt::clock;
 use tenure_rt::net::{Dialer, Stream};
 
 /// A connection with one request at a time.
-pub(super) struct Conn {
+pub(super) struct HttpConnection {
     stream: Stream,
     input: BytesMut,
     output: BytesMut,
 }
 
-impl Conn {
+impl HttpConnection {
     pub(super) async fn connect(endpoint: SocketAddr) -> io::Result<Self> {
         Self::connect_by(&Dialer::PLAIN, endpoint).await
     }
@@ -78,13 +78,13 @@ impl Conn {
     }
 }
 
-pub(super) struct Client {
-    conn: Conn,
+pub(super) struct HttpClient {
+    conn: HttpConnection,
     acquire: String,
     release: String,
 }
 
-impl Client {
+impl HttpClient {
     pub(super) async fn connect(
         (dialer, api_key): (&Dialer, &ApiKey),
         endpoint: SocketAddr,
@@ -96,7 +96,7 @@ impl Client {
             headers += &format!("Authorization: Bearer {}\r\n", api_key.0);
         }
         Ok(Self {
-            conn: Conn::connect_by(dialer, endpoint).await?,
+            conn: HttpConnection::connect_by(dialer, endpoint).await?,
             acquire: format!(
                 "POST /v1/locks/{key}?holder=bench-{number}&wait=600s&ttl=60s HTTP/1.1\r\n\
                  Host: {endpoint}\r\n{headers}\r\n"

@@ -1,6 +1,6 @@
 //! The servers that a bench starts: processes on loopback, with files in a temporary folder.
 
-use super::native::Client;
+use super::native::NativeClient;
 use super::usage::Usage;
 use super::{Bench, Speaks};
 use crate::exit::{Code, Exit};
@@ -16,37 +16,37 @@ use std::time::Duration;
 use tenure_core::token::ApiKey;
 use tenure_rt::clock;
 use tenure_rt::net::Dialer;
-use tenure_server::Root;
+use tenure_server::RootAccess;
 
 /// How long a server may take to answer or to report its state.
 pub(super) const PATIENCE: Duration = Duration::from_secs(20);
 
 /// Running servers. Dropping this ends them and removes their files.
-pub(super) struct Own {
-    pub(super) servers: Vec<Server>,
+pub(super) struct LocalCluster {
+    pub(super) servers: Vec<ServerProcess>,
     dev: DevServers,
-    _folder: Folder,
+    _folder: TempFolder,
     /// How clients connect to the servers.
     pub(super) dialer: Dialer,
     /// The time from the start of the first process to the first lock.
     pub(super) cold_start: Duration,
 }
 
-pub(super) struct Server {
+pub(super) struct ServerProcess {
     member: u16,
-    process: Process,
+    process: ChildGuard,
     said: mpsc::Receiver<String>,
     /// Whether the server last reported that it leads.
     leads: Cell<bool>,
 }
 
 /// A process that ends when this is dropped.
-pub(super) struct Process(pub(super) Child);
+pub(super) struct ChildGuard(pub(super) Child);
 
 /// A folder that is removed when this is dropped.
-pub(super) struct Folder(pub(super) PathBuf);
+pub(super) struct TempFolder(pub(super) PathBuf);
 
-impl Own {
+impl LocalCluster {
     pub(super) async fn start(bench: &Bench) -> Result<Self, Exit> {
         Self::start_as(bench, false).await
     }
@@ -64,7 +64,7 @@ impl Own {
     pub(super) async fn start_as(bench: &Bench, tls: bool) -> Result<Self, Exit> {
         let name = if tls { "bench-tls" } else { "bench" };
         let name = format!("tenure-{name}-{}", std::process::id());
-        let folder = Folder(bench.data.join(name));
+        let folder = TempFolder(bench.data.join(name));
         make_shared_key(&folder.0)?;
         let no_ports = || Exit::system("no free ports on 127.0.0.1 between 20000 and 30000");
         let dev = DevServers {
@@ -74,11 +74,11 @@ impl Own {
             tls,
         };
         let dialer = match tls {
-            true => Root::open(&folder.0).map_err(Exit::system)?.dialer,
+            true => RootAccess::open(&folder.0).map_err(Exit::system)?.dialer,
             false => Dialer::PLAIN,
         };
         let begin = clock::now();
-        let servers = (1..=dev.count).map(|member| Server::start(&dev, member));
+        let servers = (1..=dev.count).map(|member| ServerProcess::start(&dev, member));
         let mut own = Self {
             dialer,
             servers: servers.collect::<io::Result<_>>()?,
@@ -93,7 +93,7 @@ impl Own {
         let at = own.endpoints(Speaks::Native)[0];
         let by = (&own.dialer, &ApiKey::default());
         let silent = |error| Exit::new(Code::NoService, error);
-        let first = Client::connect_by(by, at, "bench/first").await;
+        let first = NativeClient::connect_by(by, at, "bench/first").await;
         let held = first.map_err(silent)?.cycle().await.map_err(silent)?;
         own.cold_start = held.since(begin);
         Ok(own)
@@ -120,7 +120,7 @@ impl Own {
     pub(super) async fn leader(&self) -> Result<usize, Exit> {
         let until = clock::now().plus(PATIENCE);
         while clock::now() < until {
-            if let Some(place) = self.servers.iter().position(Server::leads) {
+            if let Some(place) = self.servers.iter().position(ServerProcess::leads) {
                 return Ok(place);
             }
             clock::sleep(Duration::from_millis(5)).await;
@@ -130,7 +130,7 @@ impl Own {
 
     /// Starts a killed server again. Does not wait for it.
     pub(super) fn restart(&mut self, place: usize) -> Result<(), Exit> {
-        self.servers[place] = Server::start(&self.dev, self.servers[place].member)?;
+        self.servers[place] = ServerProcess::start(&self.dev, self.servers[place].member)?;
         Ok(())
     }
 
@@ -148,12 +148,12 @@ impl Own {
 
     /// What all servers together have used so far.
     pub(super) fn usage(&self) -> Result<Usage, Exit> {
-        let add = |total: Usage, server: &Server| Ok(total.plus(&server.usage()?));
+        let add = |total: Usage, server: &ServerProcess| Ok(total.plus(&server.usage()?));
         self.servers.iter().try_fold(Usage::default(), add)
     }
 }
 
-impl Server {
+impl ServerProcess {
     fn start(dev: &DevServers, member: u16) -> io::Result<Self> {
         let mut child = dev.command(member).spawn()?;
         let stdout = BufReader::new(child.stdout.take().expect("standard output is a pipe"));
@@ -162,7 +162,7 @@ impl Server {
         std::thread::spawn(move || lines.try_for_each(|line| tell.send(line)));
         Ok(Self {
             member,
-            process: Process(child),
+            process: ChildGuard(child),
             said,
             leads: Cell::new(false),
         })
@@ -214,7 +214,7 @@ impl Server {
     }
 }
 
-impl Drop for Process {
+impl Drop for ChildGuard {
     fn drop(&mut self) {
         // The process may have ended by itself.
         if self.0.kill().is_ok() {
@@ -223,7 +223,7 @@ impl Drop for Process {
     }
 }
 
-impl Drop for Folder {
+impl Drop for TempFolder {
     fn drop(&mut self) {
         if let Err(error) = std::fs::remove_dir_all(&self.0) {
             tracing::warn!(%error, folder = %self.0.display(), "the servers' files can't be removed");

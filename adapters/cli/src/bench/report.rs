@@ -1,6 +1,6 @@
 //! The result of a bench, as a table and as JSON.
 
-use super::{Counted, Outcome};
+use super::{BenchResult, Measurement};
 use crate::print::joined;
 use std::time::Duration;
 
@@ -48,16 +48,16 @@ fn permille(sorted: &[u32], permille: usize) -> u32 {
 }
 
 /// The result of one run.
-pub(super) struct Report {
+pub(super) struct RunReport {
     pub(super) servers: usize,
     pub(super) clients: u32,
     pub(super) protocol: &'static str,
     pub(super) mode: &'static str,
-    pub(super) counted: Counted,
+    pub(super) counted: Measurement,
     pub(super) cold_start: Option<Duration>,
 }
 
-impl Report {
+impl RunReport {
     fn fields(&self) -> Vec<(&'static str, String)> {
         let (samples, usage) = (&self.counted.samples, &self.counted.usage);
         let seconds = self.counted.took.as_secs_f64();
@@ -99,7 +99,7 @@ impl Report {
     }
 }
 
-impl Outcome for Report {
+impl BenchResult for RunReport {
     fn json(&self) -> String {
         let fields = self.fields().into_iter();
         let fields = fields.map(|(name, value)| format!("\"{name}\":{value}"));
@@ -115,8 +115,8 @@ impl Outcome for Report {
 
 #[cfg(test)]
 mod tests {
-    use super::{Counted, Report, Samples, permille};
-    use crate::bench::Outcome as _;
+    use super::{Measurement, RunReport, Samples, permille};
+    use crate::bench::BenchResult as _;
     use crate::bench::usage::Usage;
     use std::time::Duration;
 
@@ -135,12 +135,12 @@ mod tests {
         samples.note(Duration::from_micros(200), Duration::from_micros(400));
         samples.note(Duration::from_micros(300), Duration::from_micros(500));
         let samples = Samples::sorted([samples]);
-        let report = Report {
+        let report = RunReport {
             servers: 3,
             clients: 2,
             protocol: "native",
             mode: "cycle",
-            counted: Counted {
+            counted: Measurement {
                 took: Duration::from_secs(1),
                 samples,
                 usage: Usage {

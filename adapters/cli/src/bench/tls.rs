@@ -1,17 +1,17 @@
 //! `tenure bench --tls`: runs the same cycles in turn with servers that speak TLS and with others
 //! that do not, and measures the cost of a handshake.
 
-use super::own::Own;
-use super::turns::{ROUNDS, Turns};
-use super::{Bench, Counted, Speaks, count, no_service};
+use super::own::LocalCluster;
+use super::turns::{Comparison, ROUNDS};
+use super::{Bench, Measurement, Speaks, count, no_service};
 use crate::exit::Exit;
 
 /// How many handshakes are measured for each second that is counted.
 const HANDSHAKES_A_SECOND: f64 = 200.0;
 
-pub(super) async fn measure(bench: &Bench) -> Result<Turns, Exit> {
-    let plain = Own::start(bench).await?;
-    let own = Own::start_as(bench, true).await?;
+pub(super) async fn measure(bench: &Bench) -> Result<Comparison, Exit> {
+    let plain = LocalCluster::start(bench).await?;
+    let own = LocalCluster::start_as(bench, true).await?;
     let speaks = Speaks::of(bench);
     let mut rounds = Vec::new();
     for _ in 0..ROUNDS {
@@ -24,7 +24,7 @@ pub(super) async fn measure(bench: &Bench) -> Result<Turns, Exit> {
         all[ROUNDS / 2]
     });
     let handshake = handshake_ns(&own, bench.seconds).await?;
-    Ok(Turns {
+    Ok(Comparison {
         clients: bench.clients,
         sides: ["no TLS", "TLS"],
         rounds,
@@ -38,12 +38,12 @@ pub(super) async fn measure(bench: &Bench) -> Result<Turns, Exit> {
 }
 
 /// The CPU time that the servers spent on a cycle.
-fn cpu_ns(counted: &Counted) -> u64 {
+fn cpu_ns(counted: &Measurement) -> u64 {
     let cycles = u128::from(counted.samples.count().max(1));
     u64::try_from(counted.usage.cpu.as_nanos() / cycles).unwrap_or(u64::MAX)
 }
 
-async fn handshake_ns(own: &Own, seconds: f64) -> Result<u64, Exit> {
+async fn handshake_ns(own: &LocalCluster, seconds: f64) -> Result<u64, Exit> {
     let handshakes = (seconds * HANDSHAKES_A_SECOND).max(1.0) as u32;
     let at = own.endpoints(Speaks::Native)[0];
     let before = own.usage()?;

@@ -1,15 +1,15 @@
 //! Measures two sides in turn, so that other load on the machine affects both alike.
 
-use super::{Counted, Outcome};
+use super::{BenchResult, Measurement};
 
 /// How often each side is measured.
 pub(super) const ROUNDS: usize = 5;
 
 /// The results of both sides.
-pub(super) struct Turns {
+pub(super) struct Comparison {
     pub(super) clients: u32,
     pub(super) sides: [&'static str; 2],
-    pub(super) rounds: Vec<[Counted; 2]>,
+    pub(super) rounds: Vec<[Measurement; 2]>,
     /// Further results.
     pub(super) beside: Vec<(&'static str, u64)>,
 }
@@ -17,7 +17,7 @@ pub(super) struct Turns {
 /// Cycles per second, and the median and the 99th percentile of the acquires in milliseconds.
 const FIGURES: [&str; 3] = ["cycles_per_s", "p50_ms", "p99_ms"];
 
-fn figures(counted: &Counted) -> [f64; 3] {
+fn figures(counted: &Measurement) -> [f64; 3] {
     let ms = |permille| counted.samples.acquire_ms(permille);
     let rate = f64::from(counted.samples.count()) / counted.took.as_secs_f64();
     [rate, ms(500), ms(990)]
@@ -29,7 +29,7 @@ fn median(of: impl Iterator<Item = f64>) -> f64 {
     all.get(all.len() / 2).copied().unwrap_or(0.0)
 }
 
-impl Turns {
+impl Comparison {
     /// For each figure the medians of both sides, and the median of the ratios (second to first)
     /// within one round.
     fn medians(&self) -> impl Iterator<Item = (&'static str, [f64; 3])> {
@@ -44,7 +44,7 @@ impl Turns {
     }
 }
 
-impl Outcome for Turns {
+impl BenchResult for Comparison {
     fn json(&self) -> String {
         let [first, second] = self.sides.map(|side| side.replace(' ', "_"));
         let (clients, rounds) = (self.clients, self.rounds.len());
@@ -90,18 +90,18 @@ impl Outcome for Turns {
 
 #[cfg(test)]
 mod tests {
-    use super::Turns;
-    use crate::bench::Counted;
-    use crate::bench::Outcome as _;
+    use super::Comparison;
+    use crate::bench::BenchResult as _;
+    use crate::bench::Measurement;
     use crate::bench::report::Samples;
     use crate::bench::usage::Usage;
     use std::time::Duration;
 
     /// One cycle, which takes this many milliseconds, all of them to get the lock.
-    fn counted(ms: u64) -> Counted {
+    fn counted(ms: u64) -> Measurement {
         let mut samples = Samples::default();
         samples.note(Duration::from_millis(ms), Duration::from_millis(ms));
-        Counted {
+        Measurement {
             took: Duration::from_millis(ms),
             samples,
             usage: Usage::default(),
@@ -111,7 +111,7 @@ mod tests {
     #[test]
     fn a_ratio_is_the_middle_one_of_those_in_one_round() {
         let rounds = [(10, 20), (20, 20), (40, 10)];
-        let turns = Turns {
+        let turns = Comparison {
             clients: 1,
             sides: ["alone", "beside the crowd"],
             rounds: rounds

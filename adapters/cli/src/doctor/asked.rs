@@ -1,11 +1,11 @@
 //! Collects the state of a running cluster.
 
 use super::Check;
-use super::judged::{Found, QUORUM_ONLY, judge};
+use super::judged::{ClusterFindings, QUORUM_ONLY, judge};
 use crate::args::{DEFAULT_ENDPOINTS, Service};
-use crate::cluster::Servers;
+use crate::cluster::ClusterState;
 use crate::exit::Exit;
-use crate::reach::{self, Heard};
+use crate::reach::{self, EndpointAnswer};
 use crate::web;
 use serde::Deserialize;
 use serde_json::Value;
@@ -24,15 +24,15 @@ const GROUP: &str = "endpoints";
 /// The part of the shared configuration that is checked.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Config {
-    pub(super) members: Vec<Member>,
+pub(super) struct ReportedConfig {
+    pub(super) members: Vec<ReportedMember>,
     pub(super) members_min: u64,
-    pub(super) zones: Vec<Zone>,
+    pub(super) zones: Vec<ReportedZone>,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Member {
+pub(super) struct ReportedMember {
     pub(super) id: u64,
     pub(super) peer: String,
     pub(super) client: String,
@@ -45,19 +45,19 @@ pub(super) struct Member {
 /// A zone with its limits, and how much of them it uses.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Zone {
+pub(super) struct ReportedZone {
     pub(super) name: String,
     pub(super) locks: Option<u64>,
     pub(super) tickets: Option<u64>,
     pub(super) sessions: Option<u64>,
     /// None if the zone is open.
     pub(super) state: Option<String>,
-    pub(super) used: Used,
+    pub(super) used: ReportedUsage,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Used {
+pub(super) struct ReportedUsage {
     pub(super) locks: u64,
     pub(super) tickets: u64,
     pub(super) sessions: u64,
@@ -66,15 +66,15 @@ pub(super) struct Used {
 /// A lock with its holders.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Lock {
+pub(super) struct ReportedLock {
     pub(super) lock: String,
     pub(super) waiting: u64,
-    pub(super) holders: Vec<Holder>,
+    pub(super) holders: Vec<ReportedHolder>,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Holder {
+pub(super) struct ReportedHolder {
     pub(super) holder: String,
     pub(super) fence: u64,
     pub(super) session: Option<String>,
@@ -85,14 +85,14 @@ pub(super) struct Holder {
 /// A user with its API keys.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct User {
+pub(super) struct ReportedUser {
     pub(super) user: String,
-    pub(super) api_keys: Vec<ApiKey>,
+    pub(super) api_keys: Vec<ReportedApiKey>,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct ApiKey {
+pub(super) struct ReportedApiKey {
     pub(super) remaining_ms: u64,
     pub(super) ends_soon: bool,
 }
@@ -119,16 +119,16 @@ pub(super) async fn checks(service: &Service) -> Vec<Check> {
 }
 
 /// The result for an endpoint without an answer, if no other endpoint answers either.
-fn silent(heard: &Heard) -> Option<Check> {
+fn silent(heard: &EndpointAnswer) -> Option<Check> {
     let error = heard.answer.as_ref().err()?;
     Some(Check::wrong(GROUP, format!("no server answers at {}", heard.endpoint))
         .cause(error)
         .fix("start it, or set --endpoints (TENURE_ENDPOINTS) to the servers' addresses for native clients"))
 }
 
-async fn ask(service: &Service, addresses: &[String]) -> Result<Found, Exit> {
+async fn ask(service: &Service, addresses: &[String]) -> Result<ClusterFindings, Exit> {
     let before = clock::now();
-    let servers = Servers::ask(addresses).await?;
+    let servers = ClusterState::ask(addresses).await?;
     let took = clock::now().since(before);
     // Without a majority no server answers these queries. That is worse than any problem that they
     // could show.
@@ -140,10 +140,10 @@ async fn ask(service: &Service, addresses: &[String]) -> Result<Found, Exit> {
         ],
         None => [Value::Null, Value::Null, Value::Null],
     };
-    let config: Config = serde_json::from_value(config).unwrap_or_default();
+    let config: ReportedConfig = serde_json::from_value(config).unwrap_or_default();
     let locks = serde_json::from_value(locks["locks"].clone()).unwrap_or_default();
     let users = serde_json::from_value(users["users"].clone()).unwrap_or_default();
-    Ok(Found {
+    Ok(ClusterFindings {
         moved: moved(&servers, &config).await,
         servers,
         took,
@@ -154,7 +154,7 @@ async fn ask(service: &Service, addresses: &[String]) -> Result<Found, Exit> {
 }
 
 /// The first answer of a server. Null if none answers.
-async fn told(servers: &Servers, path: &str) -> Value {
+async fn told(servers: &ClusterState, path: &str) -> Value {
     let all = servers.servers.iter();
     let up = all.filter(|server| server.status.is_some());
     let up: Vec<String> = up.map(|server| server.http.clone()).collect();
@@ -162,7 +162,7 @@ async fn told(servers: &Servers, path: &str) -> Value {
 }
 
 /// Servers that listen for their peers at another address than the configuration says.
-async fn moved(servers: &Servers, config: &Config) -> Vec<(u64, String, String)> {
+async fn moved(servers: &ClusterState, config: &ReportedConfig) -> Vec<(u64, String, String)> {
     let mut moved = Vec::new();
     for member in &config.members {
         let status = servers.up().find(|(id, _)| *id == member.id);
@@ -179,7 +179,11 @@ async fn moved(servers: &Servers, config: &Config) -> Vec<(u64, String, String)>
 }
 
 /// Checks whether the endpoints of clients belong to members.
-async fn endpoints(service: &Service, heard: &[Heard], servers: &Servers) -> Vec<Check> {
+async fn endpoints(
+    service: &Service,
+    heard: &[EndpointAnswer],
+    servers: &ClusterState,
+) -> Vec<Check> {
     let members = members(heard, servers).await;
     let is_default = service.endpoints().join(",") == DEFAULT_ENDPOINTS;
     let mut checks = Vec::new();
@@ -194,9 +198,9 @@ async fn endpoints(service: &Service, heard: &[Heard], servers: &Servers) -> Vec
 
 /// The problem of an endpoint, if any. `member` is the member at this endpoint.
 fn endpoint(
-    one: &Heard,
+    one: &EndpointAnswer,
     member: Option<u64>,
-    servers: &Servers,
+    servers: &ClusterState,
     is_default: bool,
 ) -> Option<Check> {
     let at = &one.endpoint;
@@ -221,20 +225,20 @@ fn endpoint(
     Some(Check::wrong(GROUP, what).cause(why).fix(act))
 }
 
-fn takes_clients(servers: &Servers, id: u64) -> bool {
+fn takes_clients(servers: &ClusterState, id: u64) -> bool {
     let mut servers = servers.servers.iter();
     servers.any(|server| server.id == id && server.status.is_some() && server.role != QUORUM_ONLY)
 }
 
 /// Whether an endpoint leads to members of this cluster. A load balancer or a name for several
 /// servers belongs to no single member, but still does.
-fn shares(known: &tenure_client::Servers, servers: &Servers) -> bool {
+fn shares(known: &tenure_client::Servers, servers: &ClusterState) -> bool {
     let is_one = |http: &str| servers.servers.iter().any(|server| server.http == http);
     known.servers.iter().any(|server| is_one(&server.http))
 }
 
 /// The members of this cluster, with their addresses for native clients.
-async fn members(heard: &[Heard], servers: &Servers) -> Vec<(u64, Vec<SocketAddr>)> {
+async fn members(heard: &[EndpointAnswer], servers: &ClusterState) -> Vec<(u64, Vec<SocketAddr>)> {
     let mut known = heard.iter().filter_map(|one| one.answer.as_ref().ok());
     let known = known.find(|known| shares(known, servers));
     let mut members = Vec::new();

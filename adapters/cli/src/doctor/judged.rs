@@ -1,8 +1,8 @@
 //! Finds the problems of a cluster in the state that its servers reported.
 
-use super::asked::{Config, Lock, User};
-use super::{Check, State};
-use crate::cluster::{Servers, Status};
+use super::asked::{ReportedConfig, ReportedLock, ReportedUser};
+use super::{Check, Severity};
+use crate::cluster::{ClusterState, ReportedStatus};
 use crate::print::joined;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,27 +16,30 @@ mod shared;
 pub(super) const QUORUM_ONLY: &str = "quorum-only";
 
 /// The collected state of a cluster.
-pub(super) struct Found {
-    pub(super) servers: Servers,
+pub(super) struct ClusterFindings {
+    pub(super) servers: ClusterState,
     /// How long the collection took. Each answer is from some moment in this time.
     pub(super) took: Duration,
     /// The shared configuration. Empty without a leader, since no server reports it then.
-    pub(super) config: Config,
+    pub(super) config: ReportedConfig,
     /// The locks with the longest queues.
-    pub(super) locks: Vec<Lock>,
-    pub(super) users: Vec<User>,
+    pub(super) locks: Vec<ReportedLock>,
+    pub(super) users: Vec<ReportedUser>,
     /// Servers that listen for their peers at another address than the configuration says: the
     /// number, the configured address, and the real one.
     pub(super) moved: Vec<(u64, String, String)>,
 }
 
-pub(super) fn judge(found: &Found) -> Vec<Check> {
+pub(super) fn judge(found: &ClusterFindings) -> Vec<Check> {
     let parts = [servers::judge, quorum::judge, shared::judge, disks::judge];
     parts.iter().flat_map(|judge| judge(found)).collect()
 }
 
 /// Groups the servers by a value that they report.
-fn alike<T: Ord>(servers: &Servers, of: impl Fn(&Status) -> T) -> BTreeMap<T, Vec<String>> {
+fn alike<T: Ord>(
+    servers: &ClusterState,
+    of: impl Fn(&ReportedStatus) -> T,
+) -> BTreeMap<T, Vec<String>> {
     let mut said = BTreeMap::<T, Vec<String>>::new();
     for (id, status) in servers.up() {
         said.entry(of(status)).or_default().push(id.to_string());

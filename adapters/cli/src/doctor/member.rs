@@ -12,7 +12,7 @@ use std::path::Path;
 use tenure_core::values::Address;
 use tenure_rt::descriptors;
 use tenure_rt::net::resolve_all;
-use tenure_server::{Origin, Proof, Settings, TokenKey, key};
+use tenure_server::{JoinCredential, Origin, Settings, TokenKey, key};
 
 mod data;
 
@@ -53,7 +53,7 @@ fn reach_as(file: &Path, settings: &Settings) {
             tracing::debug!(%error, "the servers are asked without TLS");
         }
     } else if let Origin::Join(join) = &settings.origin
-        && let Some(Proof::TokenFile(file)) = &join.proof
+        && let Some(JoinCredential::TokenFile(file)) = &join.proof
         && let Ok(invitation) = tenure_server::invitation(file)
     {
         way::begin_invited(&invitation);
@@ -183,10 +183,10 @@ fn files(allowed: usize) -> Option<Check> {
 }
 
 /// The result if the server has no secret for its join.
-fn invitation(proof: Option<&Proof>) -> Option<Check> {
+fn invitation(proof: Option<&JoinCredential>) -> Option<Check> {
     let why = match proof {
-        Some(Proof::Id(_) | Proof::Invitation(_)) => return None,
-        Some(Proof::TokenFile(file)) => tenure_server::invitation(file).err()?.to_string(),
+        Some(JoinCredential::Id(_) | JoinCredential::Invitation(_)) => return None,
+        Some(JoinCredential::TokenFile(file)) => tenure_server::invitation(file).err()?.to_string(),
         None => "`token_file` is missing under [join]".to_owned(),
     };
     let check = Check::wrong("join", "there is no invitation");

@@ -24,20 +24,20 @@ pub(super) struct ProcessTree {
 
 /// A process that the command started.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) struct Member {
+pub(super) struct Descendant {
     pid: Pid,
     name: String,
 }
 
-impl fmt::Display for Member {
+impl fmt::Display for Descendant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} (pid {})", self.name, self.pid)
     }
 }
 
 /// An entry of `/proc/PID/stat`.
-struct Process {
-    member: Member,
+struct ProcStat {
+    member: Descendant,
     parent: Option<Pid>,
     is_alive: bool,
 }
@@ -58,10 +58,10 @@ impl ProcessTree {
     }
 
     /// The processes that are alive.
-    pub(super) fn members(&self) -> Vec<Member> {
+    pub(super) fn members(&self) -> Vec<Descendant> {
         let all = processes();
         let has_wrapper = self.has_wrapper();
-        let is_first = |of: &&Process| match has_wrapper {
+        let is_first = |of: &&ProcStat| match has_wrapper {
             true => of.parent == Some(self.wrapper),
             false => self.is_marked(of.member.pid),
         };
@@ -71,7 +71,7 @@ impl ProcessTree {
         let mut before = 0;
         while found.len() > before {
             before = found.len();
-            let has_found_parent = |of: &&Process| {
+            let has_found_parent = |of: &&ProcStat| {
                 let parent = of.parent.map(Pid::as_raw_nonzero);
                 parent.is_some_and(|parent| found.contains(&parent))
             };
@@ -80,7 +80,7 @@ impl ProcessTree {
             found.extend(children);
         }
         let is_member =
-            |of: &Process| of.is_alive && found.contains(&of.member.pid.as_raw_nonzero());
+            |of: &ProcStat| of.is_alive && found.contains(&of.member.pid.as_raw_nonzero());
         let members = all.into_iter().filter(is_member);
         members.map(|of| of.member).collect()
     }
@@ -93,9 +93,9 @@ impl ProcessTree {
 
     /// The first process that runs as another user, so that this process may have no right to end
     /// it.
-    pub(super) fn foreign(&self) -> Option<Member> {
+    pub(super) fn foreign(&self) -> Option<Descendant> {
         let own = geteuid();
-        let is_foreign = |member: &Member| {
+        let is_foreign = |member: &Descendant| {
             let status = fs::read_to_string(format!("/proc/{}/status", member.pid));
             status.is_ok_and(|status| effective_user(&status) != Some(own.as_raw()))
         };
@@ -117,12 +117,12 @@ impl ProcessTree {
     }
 
     /// Kills all of them and waits until they are dead. Returns those that are not.
-    pub(super) fn kill(&self) -> Vec<Member> {
+    pub(super) fn kill(&self) -> Vec<Descendant> {
         let began = Instant::now();
         let mut was_quiet = false;
         loop {
             let members = self.members();
-            let may_not = |member: &Member| {
+            let may_not = |member: &Descendant| {
                 let killed = kill_process(member.pid, Signal::KILL);
                 killed == Err(Errno::PERM)
             };
@@ -155,7 +155,7 @@ pub(super) fn group_of(pid: Pid) -> Option<i32> {
 }
 
 /// All processes of this machine.
-fn processes() -> Vec<Process> {
+fn processes() -> Vec<ProcStat> {
     let Ok(entries) = fs::read_dir("/proc") else {
         return Vec::new();
     };
@@ -169,13 +169,13 @@ fn processes() -> Vec<Process> {
 }
 
 /// Reads `17 (name) S 1 …`. The name may contain any character.
-fn process(pid: Pid, stat: &str) -> Option<Process> {
+fn process(pid: Pid, stat: &str) -> Option<ProcStat> {
     let (name, rest) = stat.split_once('(')?.1.rsplit_once(')')?;
     let fields: Vec<&str> = rest.split_whitespace().collect();
     let (state, parent) = (*fields.first()?, *fields.get(1)?);
     let threads: u32 = fields.get(17)?.parse().ok()?;
-    Some(Process {
-        member: Member {
+    Some(ProcStat {
+        member: Descendant {
             pid,
             name: name.to_owned(),
         },

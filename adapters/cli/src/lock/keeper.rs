@@ -5,8 +5,8 @@
 //! the wrapper was killed.
 
 use super::PASSED_ON;
-use super::family::{Member, ProcessTree};
-use crate::args::{Claim, Lock, Ttl};
+use super::family::{Descendant, ProcessTree};
+use crate::args::{ClaimArgs, LockArgs, Ttl};
 use crate::ended;
 use crate::exit::{Code, Exit};
 use crate::holder;
@@ -44,7 +44,7 @@ const FIRST_LOOK: Duration = Duration::from_millis(500);
 
 /// Takes the lock, writes the variables for the command to standard output, and keeps the lock
 /// until the command has ended.
-pub(super) async fn run(lock: &Lock) -> Result<u8, Exit> {
+pub(super) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
     let orphaned = || Exit::system("the process that started this one has ended");
     let wrapper = getppid().ok_or_else(orphaned)?;
     begin(lock)?;
@@ -73,7 +73,7 @@ pub(super) async fn run(lock: &Lock) -> Result<u8, Exit> {
     let token = guard.proof().text().to_string();
     // If the wrapper is gone, the end of standard input reports that next.
     drop(writeln!(io::stdout(), "{}", environment(&guard, &token)));
-    let mut held = Held {
+    let mut held = GuardedCommand {
         family: ProcessTree::new(wrapper, getpid(), format!("{TOKEN}={token}")),
         guard,
         over,
@@ -96,7 +96,7 @@ pub(super) async fn run(lock: &Lock) -> Result<u8, Exit> {
 
 /// Detaches this process from the terminal, and from signals that are meant for the wrapper.
 /// Notices never wait for a full pipe.
-fn begin(lock: &Lock) -> io::Result<()> {
+fn begin(lock: &LockArgs) -> io::Result<()> {
     log::begin_notices(lock.quiet)?;
     setsid()?;
     drop(Signals::listen(PASSED_ON.map(|signal| signal.as_raw()))?);
@@ -141,7 +141,7 @@ async fn take_leave(client: Client) {
 }
 
 /// How long before the deadline the command is asked to end.
-fn margin(lock: &Lock) -> Duration {
+fn margin(lock: &LockArgs) -> Duration {
     match (lock.claim.expires, lock.claim.ttl) {
         (Some(ttl), _) | (None, Ttl::Lease(ttl)) => {
             LAST_CALL.min(ttl.min(lock.grace.unwrap_or(ttl)) / 4)
@@ -151,7 +151,7 @@ fn margin(lock: &Lock) -> Duration {
 }
 
 /// Prints which client holds the lock, if it is not granted soon.
-async fn tell_who_has_it(request: LockRequest, claim: &Claim) -> Infallible {
+async fn tell_who_has_it(request: LockRequest, claim: &ClaimArgs) -> Infallible {
     clock::sleep(SILENCE).await;
     let seen = request.explain().await;
     if let Ok(Explained::Wait { by, .. }) = seen.map(|seen| seen.value)
@@ -168,7 +168,7 @@ async fn tell_who_has_it(request: LockRequest, claim: &Claim) -> Infallible {
 }
 
 /// The client that takes the lock. With `--grace` it has a session, and the lock lives with that.
-fn client_of(lock: &Lock) -> Result<Client, Exit> {
+fn client_of(lock: &LockArgs) -> Result<Client, Exit> {
     let options = options(&lock.service, lock.claim.key.as_ref());
     let options = match (lock.grace, lock.claim.ttl) {
         (None, _) => options,
@@ -200,7 +200,7 @@ fn environment(guard: &Guard, token: &str) -> String {
 }
 
 /// A lock, and the command that runs under it.
-struct Held {
+struct GuardedCommand {
     guard: Guard,
     family: ProcessTree,
     over: Over,
@@ -211,7 +211,7 @@ struct Held {
     is_foreign_told: bool,
 }
 
-impl Held {
+impl GuardedCommand {
     /// Whether the lock ends because an operator revoked it, and not because no server answers.
     fn is_wanted_back(&self) -> bool {
         matches!(self.guard.news(), News::Revoked { until, last } if until == last)
@@ -350,7 +350,7 @@ impl Held {
 const SUDO: &str = "Use `sudo tenure lock … -- CMD`, without sudo in CMD";
 
 /// Waits until no process is left, or `patience` has passed. Returns the remaining processes.
-async fn left_after(patience: Duration, family: &ProcessTree) -> Vec<Member> {
+async fn left_after(patience: Duration, family: &ProcessTree) -> Vec<Descendant> {
     let end = clock::now().plus(patience);
     loop {
         let members = family.members();

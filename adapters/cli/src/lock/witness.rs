@@ -44,7 +44,7 @@ pub(super) struct Witness {
 
 /// A signal that the wrapper got.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Heard {
+pub(super) struct ReceivedSignal {
     pub(super) signal: i32,
     /// Whether every process of the group got it.
     pub(super) by_all: bool,
@@ -91,7 +91,7 @@ impl Witness {
     }
 
     /// Waits until it is clear whether the next registered signal was sent to the whole group.
-    pub(super) async fn answer(&mut self) -> Heard {
+    pub(super) async fn answer(&mut self) -> ReceivedSignal {
         let Some(&(signal, until)) = self.asked.front() else {
             return std::future::pending().await;
         };
@@ -109,7 +109,7 @@ impl Witness {
         }
         self.asked.pop_front();
         let by_all = self.heard.remove(&signal);
-        Heard { signal, by_all }
+        ReceivedSignal { signal, by_all }
     }
 
     /// Continues the witness, in case it was stopped with the whole group.

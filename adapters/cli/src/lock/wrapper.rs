@@ -8,8 +8,8 @@ use super::PASSED_ON;
 use super::children::{Children, start_helper};
 use super::command::{self, Ready};
 use super::family::{ProcessTree, group_of};
-use super::witness::{Heard, Witness};
-use crate::args::Lock;
+use super::witness::{ReceivedSignal, Witness};
+use crate::args::LockArgs;
 use crate::exit::{Code, Exit};
 use crate::log;
 use rustix::io::Errno;
@@ -32,7 +32,7 @@ use tenure_rt::{clock, select};
 const RELEASE_PATIENCE: Duration = Duration::from_secs(1);
 
 /// The process that holds the lock: see [`super::keeper`].
-struct Keeper {
+struct KeeperProcess {
     pid: Pid,
     /// Open as long as the command runs.
     stdin: Option<ChildStdin>,
@@ -40,7 +40,7 @@ struct Keeper {
     granted: oneshot::Receiver<String>,
 }
 
-impl Keeper {
+impl KeeperProcess {
     fn start() -> io::Result<Self> {
         let mut words: Vec<OsString> = std::env::args_os().skip(1).collect();
         words.insert(1, "--attached".into()); // after `lock`
@@ -76,7 +76,7 @@ impl Keeper {
 }
 
 struct Wrapper {
-    keeper: Keeper,
+    keeper: KeeperProcess,
     /// The process that becomes the command. `None` once the lock is granted, or the wait is over.
     ready: Option<Ready>,
     witness: Witness,
@@ -87,7 +87,7 @@ struct Wrapper {
 }
 
 /// Runs the command of `tenure lock`. Returns the exit status.
-pub(super) async fn run(lock: &Lock) -> Result<u8, Exit> {
+pub(super) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
     log::be_quiet(lock.quiet);
     let mut wrapper = Wrapper::start(&lock.command)?;
     let (ready, environment) = match wrapper.granted().await {
@@ -118,7 +118,7 @@ impl Wrapper {
         let signals = Signals::listen(passed_on.filter(|signal| ignored >> (signal - 1) & 1 == 0))?;
         Ok(Self {
             children: Children::attend()?,
-            keeper: Keeper::start()?,
+            keeper: KeeperProcess::start()?,
             witness: Witness::start()?,
             ready: Some(Ready::start(command)?),
             signals,
@@ -256,7 +256,7 @@ impl Wrapper {
 }
 
 /// Sends a signal to the command, unless the command already got it as a member of the group.
-fn pass_on(heard: Heard, command: Pid) {
+fn pass_on(heard: ReceivedSignal, command: Pid) {
     // An interactive shell moves to a process group of its own.
     let is_in_group = group_of(command) == group_of(getpid());
     if let Some(signal) = Signal::from_named_raw(heard.signal)

@@ -1,9 +1,9 @@
 //! The output of `top`.
 
-use crate::cluster::{Servers, Status};
+use crate::cluster::{ClusterState, ReportedStatus};
 use crate::exit::Exit;
 use crate::print::{age, joined, list, text, word};
-use crate::table::{Table, Tone, cut, paint};
+use crate::table::{TablePrinter, Tone, cut, paint};
 use serde_json::Value;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -25,15 +25,15 @@ pub(super) enum Sort {
 }
 
 /// The state that the servers reported at one time.
-pub(super) struct Seen {
-    pub(super) servers: Servers,
-    pub(super) locks: Vec<Contended>,
+pub(super) struct ClusterSample {
+    pub(super) servers: ClusterState,
+    pub(super) locks: Vec<LockRow>,
     pub(super) when: HostTime,
 }
 
 /// A lock with its holder and its waiting clients.
 #[derive(Debug)]
-pub(super) struct Contended {
+pub(super) struct LockRow {
     name: String,
     waiting: u64,
     /// The longest wait.
@@ -47,7 +47,7 @@ pub(super) struct Contended {
     others: usize,
 }
 
-impl Contended {
+impl LockRow {
     pub(super) fn of(lock: &Value) -> Self {
         let waiters = list(&lock["waiters"]).iter();
         let (holder, lost) = (&lock["holders"][0], &lock["lost"][0]);
@@ -86,15 +86,15 @@ impl Contended {
 /// The last known state, and how to show it.
 #[derive(Default)]
 pub(super) struct Picture {
-    before: Option<Seen>,
-    now: Option<Seen>,
+    before: Option<ClusterSample>,
+    now: Option<ClusterSample>,
     /// Why there is no newer state.
     pub(super) problem: Option<Exit>,
     pub(super) sort: Sort,
 }
 
 impl Picture {
-    pub(super) fn take(&mut self, seen: Result<Seen, Exit>) {
+    pub(super) fn take(&mut self, seen: Result<ClusterSample, Exit>) {
         match seen {
             Ok(seen) => {
                 self.before = self.now.replace(seen);
@@ -129,7 +129,8 @@ impl Picture {
         let waiting = seen.servers.most(|status| status.tickets);
         lines.push(fit(&blockers(&seen.locks, waiting), Tone::Plain));
         lines.push(String::new());
-        let mut table = Table::within(["WAIT", "LONGEST", "HELD", "LEFT", "LOCK", "HOLDER"], width);
+        let mut table =
+            TablePrinter::within(["WAIT", "LONGEST", "HELD", "LEFT", "LOCK", "HOLDER"], width);
         let room = count.saturating_sub(lines.len() + 1);
         let mut locks: Vec<_> = seen.locks.iter().collect();
         match self.sort {
@@ -137,7 +138,7 @@ impl Picture {
             Sort::Longest => locks.sort_by_key(|lock| Reverse(lock.longest_ms)),
             Sort::Held => locks.sort_by_key(|lock| Reverse(lock.held_ms)),
         }
-        let rows: Vec<_> = locks.into_iter().take(room).map(Contended::row).collect();
+        let rows: Vec<_> = locks.into_iter().take(room).map(LockRow::row).collect();
         lines.extend(table.rows(&rows));
         lines.truncate(count);
         lines
@@ -156,7 +157,7 @@ impl Picture {
     }
 
     /// The leader, the number of running servers, and the load.
-    fn cluster(&self, seen: &Seen) -> String {
+    fn cluster(&self, seen: &ClusterSample) -> String {
         let servers = &seen.servers;
         let leads = servers.leader().map_or_else(
             || "NO LEADER: last known state".to_owned(),
@@ -175,8 +176,8 @@ impl Picture {
 }
 
 /// Changes of locks per second, as counted by a server that answered both times.
-fn rate(before: &Seen, now: &Seen) -> Option<f64> {
-    let since = |(id, now): (u64, &Status)| {
+fn rate(before: &ClusterSample, now: &ClusterSample) -> Option<f64> {
+    let since = |(id, now): (u64, &ReportedStatus)| {
         let mut before = before.servers.up();
         let (_, before) = before.find(|(before, _)| *before == id)?;
         now.lock_changes.checked_sub(before.lock_changes)
@@ -187,7 +188,7 @@ fn rate(before: &Seen, now: &Seen) -> Option<f64> {
 }
 
 /// Problems of single servers. `tenure doctor` tells more.
-fn troubles(servers: &Servers) -> String {
+fn troubles(servers: &ClusterState) -> String {
     let down = servers.down();
     let down = down.map(|(server, why)| format!("server {} is down: {why}", server.id));
     let lost = servers.up().filter(|(_, status)| status.leader.is_none());
@@ -198,7 +199,7 @@ fn troubles(servers: &Servers) -> String {
 }
 
 /// The speed and the free space of the disks: every change waits for a sync.
-fn disks(servers: &Servers) -> String {
+fn disks(servers: &ClusterState) -> String {
     let free = servers.up().map(|(_, status)| status.disk.free_bytes).min();
     let (slowest, free) = (servers.slowest_sync_ms(), free.unwrap_or_default() >> 30);
     format!("disks: {slowest:.1} ms a sync, {free} GiB free")
@@ -206,7 +207,7 @@ fn disks(servers: &Servers) -> String {
 
 /// The holders that keep most clients waiting. `waiting` is the number of waiting clients in all
 /// zones.
-fn blockers(locks: &[Contended], waiting: u64) -> String {
+fn blockers(locks: &[LockRow], waiting: u64) -> String {
     let mut by = BTreeMap::<&str, u64>::new();
     for lock in locks.iter().filter(|lock| lock.waiting > 0) {
         *by.entry(&lock.holder).or_default() += lock.waiting;

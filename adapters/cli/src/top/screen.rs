@@ -14,7 +14,7 @@ use tenure_rt::sync::mpsc;
 const KEYS_MAX: usize = 16;
 
 /// An action of the user.
-pub(super) enum Event {
+pub(super) enum UserAction {
     Sort(Sort),
     /// Another key, or a new size: draw again.
     Drawn,
@@ -54,10 +54,10 @@ impl Screen {
     }
 
     /// Waits for an action. `None` if the terminal is gone.
-    pub(super) async fn event(&mut self) -> Option<Event> {
+    pub(super) async fn event(&mut self) -> Option<UserAction> {
         Some(match self.events.recv().await? {
             event::Event::Key(key) if key.kind == KeyEventKind::Press => meant_by(key),
-            _ => Event::Drawn,
+            _ => UserAction::Drawn,
         })
     }
 
@@ -86,14 +86,14 @@ fn restore() {
     drop(terminal::disable_raw_mode());
 }
 
-fn meant_by(key: KeyEvent) -> Event {
+fn meant_by(key: KeyEvent) -> UserAction {
     match key.code {
-        KeyCode::Char('c') if key.modifiers.contains(KeyModifiers::CONTROL) => Event::Quit,
-        KeyCode::Char('q') | KeyCode::Esc => Event::Quit,
-        KeyCode::Char('w') => Event::Sort(Sort::Waiting),
-        KeyCode::Char('l') => Event::Sort(Sort::Longest),
-        KeyCode::Char('h') => Event::Sort(Sort::Held),
-        _ => Event::Drawn,
+        KeyCode::Char('c') if key.modifiers.contains(KeyModifiers::CONTROL) => UserAction::Quit,
+        KeyCode::Char('q') | KeyCode::Esc => UserAction::Quit,
+        KeyCode::Char('w') => UserAction::Sort(Sort::Waiting),
+        KeyCode::Char('l') => UserAction::Sort(Sort::Longest),
+        KeyCode::Char('h') => UserAction::Sort(Sort::Held),
+        _ => UserAction::Drawn,
     }
 }
 

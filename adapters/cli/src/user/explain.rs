@@ -3,7 +3,7 @@
 //! The command reads the rules, and applies the function by which the servers decide. So the servers
 //! need no request in which one user acts as another.
 
-use crate::args::{Acquire, Output};
+use crate::args::{AcquireArgs, Output};
 use crate::config::text;
 use crate::exit::Exit;
 use crate::print;
@@ -18,7 +18,7 @@ use tenure_core::wire::codes;
 /// Stands for the zone of the claim: the list of users names zones, and has no numbers.
 const ZONE: ZoneId = ZoneId::new(0);
 
-pub(crate) async fn explain(user: &str, asked: &Acquire) -> Result<(), Exit> {
+pub(crate) async fn explain(user: &str, asked: &AcquireArgs) -> Result<(), Exit> {
     let (claim, zone) = (&asked.claim, &asked.view.service.zone);
     let users = web::get(&asked.view.service, "/v1/users").await?;
     let rights = rights_in(zone, &users).ok_or_else(|| {

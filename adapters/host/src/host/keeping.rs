@@ -3,7 +3,7 @@
 use super::{Host, HostError, Steps, disk};
 use crate::log::{Kept, Log};
 use crate::peers::Peers;
-use crate::snapshots::{Event, Job};
+use crate::snapshots::{JobResult, SnapshotJob};
 use bytes::Bytes;
 use tenure_core::ids::{Slot, SnapshotId};
 use tenure_core::node::input::{Input, Space};
@@ -18,20 +18,20 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
         bytes: Bytes,
         received: Option<Received>,
     ) {
-        let chunk = Job::Chunk(slot, index, bytes, received);
+        let chunk = SnapshotJob::Chunk(slot, index, bytes, received);
         if !self.snapshots.begin(chunk) {
             self.inputs.push(Input::ChunkStored { slot, index });
         }
     }
 
     pub(super) fn end_snapshot(&mut self, id: SnapshotId, chunks: u32, keep: Vec<SnapshotId>) {
-        if !self.snapshots.begin(Job::Done(id, chunks, keep)) {
+        if !self.snapshots.begin(SnapshotJob::Done(id, chunks, keep)) {
             self.inputs.push(Input::SnapshotFailed { id });
         }
     }
 
     pub(super) fn load_chunk(&mut self, id: SnapshotId, index: u32) {
-        if !self.snapshots.begin(Job::Load(id, index)) {
+        if !self.snapshots.begin(SnapshotJob::Load(id, index)) {
             let bytes = None;
             self.inputs.push(Input::ChunkLoaded { id, index, bytes });
         }
@@ -41,26 +41,26 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
     pub(super) fn take_snapshots(&mut self) -> Result<(), HostError> {
         while let Some(event) = self.event.take().or_else(|| self.snapshots.take_event()) {
             match event {
-                Event::Stored(slot, index) => {
+                JobResult::Stored(slot, index) => {
                     self.inputs.push(Input::ChunkStored { slot, index });
                 }
-                Event::Kept(id, Kept::Durable) => {
+                JobResult::Kept(id, Kept::Durable) => {
                     tracing::info!(%id, "a snapshot was stored");
                     self.inputs.push(Input::SnapshotDurable { id });
                 }
-                Event::Kept(id, Kept::Restored(machine)) => {
+                JobResult::Kept(id, Kept::Restored(machine)) => {
                     tracing::info!(%id, "a snapshot from another server was stored");
                     self.inputs.push(Input::SnapshotRestored { id, machine });
                 }
-                Event::Kept(id, Kept::Bad(why)) => {
+                JobResult::Kept(id, Kept::Bad(why)) => {
                     tracing::warn!(%id, %why, "another server sent a snapshot that does not match its id");
                     self.inputs.push(Input::SnapshotBad { id });
                 }
-                Event::Kept(id, Kept::GivenUp(why)) => {
+                JobResult::Kept(id, Kept::GivenUp(why)) => {
                     tracing::warn!(%id, %why, "a snapshot could not be stored: trying again");
                     self.inputs.push(Input::SnapshotFailed { id });
                 }
-                Event::Loaded(id, index, loaded) => {
+                JobResult::Loaded(id, index, loaded) => {
                     let bytes = loaded.unwrap_or_else(|error| {
                         tracing::error!(%id, index, %error, "a snapshot can't be read, and is not sent to other servers; if it is \
                              the newest, another one is made");
@@ -68,13 +68,13 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
                     });
                     self.inputs.push(Input::ChunkLoaded { id, index, bytes });
                 }
-                Event::Truncated(truncation) => {
+                JobResult::Truncated(truncation) => {
                     self.log.end_truncate(truncation);
                     self.truncating = false;
-                    self.snapshots.begin(Job::Tidy);
+                    self.snapshots.begin(SnapshotJob::Tidy);
                 }
-                Event::Done => {}
-                Event::Failed(doing, error) => return Err(disk(doing)(error)),
+                JobResult::Done => {}
+                JobResult::Failed(doing, error) => return Err(disk(doing)(error)),
             }
             self.change_superblock()?;
         }

@@ -3,7 +3,7 @@
 use super::{Host, HostError, Steps, disk};
 use crate::log::{Appended, Log};
 use crate::peers::Peers;
-use crate::snapshots::Job;
+use crate::snapshots::SnapshotJob;
 use tenure_core::ids::RecordNo;
 use tenure_core::limits::TRAILING_SEAL_AFTER;
 use tenure_core::node::input::Input;
@@ -25,7 +25,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
             let begun = self.log.begin_truncate(upto, snapshot);
             if let Some(truncation) = begun.map_err(disk("truncated"))? {
                 // If the thread is gone, its last event stops the server.
-                self.snapshots.begin(Job::Truncate(truncation));
+                self.snapshots.begin(SnapshotJob::Truncate(truncation));
                 self.truncating = true;
             }
         }

@@ -27,12 +27,12 @@ const NAME_MAX: usize = 128;
 pub(crate) struct Contention {
     /// When the metrics were last scraped: nanoseconds of the clock, or zero.
     scraped: AtomicU64,
-    seen: Mutex<Seen>,
+    seen: Mutex<ContentionCache>,
 }
 
 /// The collected locks, and when they were collected.
 #[derive(Clone, Debug, Default)]
-struct Seen {
+struct ContentionCache {
     at: Option<HostTime>,
     locks: Arc<[(String, Contended)]>,
 }
@@ -76,14 +76,14 @@ impl Contention {
         };
         let locks = view.machine.most_contended(SHOWN).into_iter().map(named);
         let (at, locks) = (Some(now), locks.collect());
-        *lock(&self.seen) = Seen { at, locks };
+        *lock(&self.seen) = ContentionCache { at, locks };
     }
 
     /// Sets the metric to the collected locks, for a scrape.
     fn show(&self, gauge: &IntGaugeVec) {
         let now = clock::now().as_nanos().max(1);
         self.scraped.store(now, Ordering::Relaxed);
-        let Seen { at, locks } = lock(&self.seen).clone();
+        let ContentionCache { at, locks } = lock(&self.seen).clone();
         gauge.reset();
         if at.is_some() {
             for (zone, lock) in locks.iter() {

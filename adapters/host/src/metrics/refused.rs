@@ -49,9 +49,9 @@ impl Refusal {
 
 /// Counts refused connections, for all listeners of a server.
 #[derive(Clone, Debug)]
-pub struct Refused(IntCounterVec);
+pub struct RefusedConnections(IntCounterVec);
 
-impl Refused {
+impl RefusedConnections {
     pub(crate) fn new() -> Self {
         let refused = Opts::new(
             "tenure_connections_refused_total",

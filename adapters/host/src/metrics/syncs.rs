@@ -14,7 +14,7 @@ const LAST: usize = 15;
 #[derive(Clone, Debug)]
 pub(crate) struct Syncs {
     times: Histogram,
-    recent: Arc<Recent>,
+    recent: Arc<RecentSyncs>,
 }
 
 impl Syncs {
@@ -23,7 +23,7 @@ impl Syncs {
         let times = durations(registry, "tenure_log_sync_duration_seconds", help);
         let help = "Median time of the last 15 syncs of the log.";
         let median = Gauge::new("tenure_log_sync_recent_seconds", help).expect(VALID);
-        let recent = Arc::<Recent>::default();
+        let recent = Arc::<RecentSyncs>::default();
         let last = Arc::clone(&recent);
         shown_fresh(registry, vec![Box::new(median.clone())], move || {
             median.set(last.middle().as_secs_f64());
@@ -40,13 +40,13 @@ impl Syncs {
 
 /// The durations of the last syncs.
 #[derive(Debug, Default)]
-struct Recent {
+struct RecentSyncs {
     count: AtomicUsize,
     /// Nanoseconds. A new value replaces the oldest.
     nanos: [AtomicU64; LAST],
 }
 
-impl Recent {
+impl RecentSyncs {
     fn note(&self, took: Duration) {
         let number = self.count.fetch_add(1, Ordering::Relaxed);
         let nanos = u64::try_from(took.as_nanos()).unwrap_or(u64::MAX);
@@ -64,12 +64,12 @@ impl Recent {
 
 #[cfg(test)]
 mod tests {
-    use super::{LAST, Recent};
+    use super::{LAST, RecentSyncs};
     use std::time::Duration;
 
     #[test]
     fn a_disk_that_becomes_slow_shows_after_a_few_syncs_and_one_slow_sync_does_not() {
-        let recent = Recent::default();
+        let recent = RecentSyncs::default();
         assert_eq!(recent.middle(), Duration::ZERO);
         let (fast, slow) = (Duration::from_millis(1), Duration::from_millis(150));
         for _ in 0..1_000 {

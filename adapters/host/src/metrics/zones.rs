@@ -13,7 +13,7 @@ use tenure_core::machine::{Ended, What};
 
 /// The metrics of a zone.
 #[derive(Clone, Debug)]
-struct Zone {
+struct ZoneMetrics {
     waits: Histogram,
     holds: Histogram,
 }
@@ -24,9 +24,9 @@ struct Zone {
 pub(crate) struct Zones {
     waits: HistogramVec,
     holds: HistogramVec,
-    known: BTreeMap<ZoneId, Zone>,
+    known: BTreeMap<ZoneId, ZoneMetrics>,
     /// Counts for zones that this server does not know yet. Not shown.
-    unknown: Zone,
+    unknown: ZoneMetrics,
     released: IntCounter,
     replaced: IntCounter,
     expired: IntCounter,
@@ -55,7 +55,7 @@ impl Zones {
                 "Time that ended grants had held.",
             ),
             known: BTreeMap::new(),
-            unknown: Zone {
+            unknown: ZoneMetrics {
                 waits: nowhere(),
                 holds: nowhere(),
             },
@@ -70,14 +70,14 @@ impl Zones {
     /// Makes the series of the zones in the configuration.
     pub(crate) fn know(&mut self, shared: &Shared) {
         for (id, zone) in shared.zones() {
-            self.known.entry(*id).or_insert_with(|| Zone {
+            self.known.entry(*id).or_insert_with(|| ZoneMetrics {
                 waits: self.waits.with_label_values(&[&zone.name]),
                 holds: self.holds.with_label_values(&[&zone.name]),
             });
         }
     }
 
-    fn of(&self, zone: ZoneId) -> &Zone {
+    fn of(&self, zone: ZoneId) -> &ZoneMetrics {
         self.known.get(&zone).unwrap_or(&self.unknown)
     }
 

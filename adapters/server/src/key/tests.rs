@@ -1,4 +1,4 @@
-use super::{ACL, KeyError, Step, Wrong, load, make, parse, read, text as text_of};
+use super::{ACL, RotationStep, TokenKeyError, Wrong, load, make, parse, read, text as text_of};
 use crate::settings::TokenKey;
 use rustix::fs::{XattrFlags, getxattr, setxattr};
 use std::os::unix::fs::PermissionsExt as _;
@@ -73,10 +73,10 @@ fn a_key_that_is_cut_off_is_made_anew() {
 
 #[test]
 fn a_step_that_is_cut_off_changes_nothing_and_can_be_repeated() {
-    let steps = [Step::Add, Step::Swap, Step::Drop];
+    let steps = [RotationStep::Add, RotationStep::Swap, RotationStep::Drop];
     if let Some(path) = std::env::var_os(PATH) {
         let path = Path::new(&path);
-        let is_next = |step: &Step| matches!(step.check(path), Ok(Some(_)));
+        let is_next = |step: &RotationStep| matches!(step.check(path), Ok(Some(_)));
         let next = steps.into_iter().find(is_next).expect("one is next");
         drop(next.take(path));
         return;
@@ -100,10 +100,10 @@ fn a_shared_key_is_never_made_up() {
     let folder = tempfile::tempdir().expect("there is room");
     let path = folder.path().join("token.key");
     let shared = TokenKey::Shared(path.clone());
-    assert!(matches!(load(&shared), Err(KeyError::Missing { .. })));
+    assert!(matches!(load(&shared), Err(TokenKeyError::Missing { .. })));
     for garbage in ["", "zz", &"g".repeat(64), &"0".repeat(63), &"é".repeat(32)] {
         std::fs::write(&path, garbage).expect("there is room");
-        assert!(matches!(load(&shared), Err(KeyError::Garbage { .. })));
+        assert!(matches!(load(&shared), Err(TokenKeyError::Garbage { .. })));
     }
 }
 
@@ -136,7 +136,7 @@ fn two_keys_are_read_and_what_is_wrong_is_named() {
     ] {
         std::fs::write(&path, text).expect("there is room");
         match read(&path) {
-            Err(KeyError::Garbage(_, found)) => assert_eq!(found, wrong),
+            Err(TokenKeyError::Garbage(_, found)) => assert_eq!(found, wrong),
             other => panic!("{wrong}: {other:?}"),
         }
     }
@@ -149,27 +149,38 @@ fn a_rotation_goes_step_by_step_and_leaves_the_file_to_its_readers() {
     let old = make(&path).expect("there is room");
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o640)).expect("it is ours");
     std::os::unix::fs::symlink(&path, &link).expect("there is room");
-    let take = |step: Step| step.take(&link).map(|()| read(&path).expect("it is whole"));
-    let is_refused = |step| assert!(matches!(take(step), Err(KeyError::Step { .. })), "{step:?}");
-    is_refused(Step::Swap);
-    let added = take(Step::Add).expect("there is one key");
+    let take = |step: RotationStep| step.take(&link).map(|()| read(&path).expect("it is whole"));
+    let is_refused = |step| {
+        assert!(
+            matches!(take(step), Err(TokenKeyError::Step { .. })),
+            "{step:?}"
+        )
+    };
+    is_refused(RotationStep::Swap);
+    let added = take(RotationStep::Add).expect("there is one key");
     assert_eq!(added.token_key(), old.token_key());
     assert_eq!(added.second(), Some(Second::New));
-    assert_eq!(take(Step::Add).expect("it may be repeated"), added);
+    assert_eq!(take(RotationStep::Add).expect("it may be repeated"), added);
     // This would remove the new key.
-    is_refused(Step::Drop);
-    let swapped = take(Step::Swap).expect("there are two");
+    is_refused(RotationStep::Drop);
+    let swapped = take(RotationStep::Swap).expect("there are two");
     assert_eq!(swapped.second(), Some(Second::Old));
     assert_eq!(swapped.each().collect::<Vec<_>>(), {
         let mut before: Vec<_> = added.each().collect();
         before.reverse();
         before
     });
-    assert_eq!(take(Step::Swap).expect("it may be repeated"), swapped);
-    is_refused(Step::Add);
-    let dropped = take(Step::Drop).expect("there are two");
+    assert_eq!(
+        take(RotationStep::Swap).expect("it may be repeated"),
+        swapped
+    );
+    is_refused(RotationStep::Add);
+    let dropped = take(RotationStep::Drop).expect("there are two");
     assert_eq!(dropped, Secrets::new(swapped.token_key()));
-    assert_eq!(take(Step::Drop).expect("it may be repeated"), dropped);
+    assert_eq!(
+        take(RotationStep::Drop).expect("it may be repeated"),
+        dropped
+    );
     assert_ne!(dropped, old);
     let mode = path.metadata().expect("it is there").permissions().mode();
     assert_eq!(mode & 0o777, 0o640);
@@ -200,7 +211,7 @@ fn a_rotation_keeps_the_access_control_list() {
         list.extend(id.to_le_bytes());
     }
     setxattr(&path, ACL, &list, XattrFlags::empty()).expect("the file system knows such lists");
-    Step::Add.take(&path).expect("there is one key");
+    RotationStep::Add.take(&path).expect("there is one key");
     let mut kept = [0_u8; 64];
     let bytes = getxattr(&path, ACL, &mut kept).expect("there is a list");
     assert_eq!(kept[..bytes], list[..]);
@@ -216,6 +227,6 @@ fn a_step_removes_the_keys_that_a_killed_one_left() {
     for name in names {
         std::fs::copy(&file, at(name)).expect("there is room");
     }
-    Step::Add.take(&file).expect("it is next");
+    RotationStep::Add.take(&file).expect("it is next");
     assert_eq!(names.map(|name| at(name).exists()), [false, true]);
 }

@@ -3,7 +3,7 @@
 use super::OWN_DESCRIPTORS;
 use crate::given::GivenFileError;
 use crate::join::JoinError;
-use crate::key::KeyError;
+use crate::key::TokenKeyError;
 use std::io;
 use std::path::PathBuf;
 use tenure_core::bootstrap::OtherList;
@@ -17,7 +17,7 @@ use tenure_tcp::FoundingError;
 pub enum StartError {
     /// The token key is missing or unreadable.
     #[error(transparent)]
-    Key(#[from] KeyError),
+    Key(#[from] TokenKeyError),
     /// The other servers have gone on with the rotation of the token key.
     #[error(
         "token key {0} is older than that of the other servers: copy their newest file there, and start again"

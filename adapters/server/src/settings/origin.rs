@@ -42,7 +42,7 @@ pub struct Join {
     /// may have several addresses.
     pub addresses: Vec<String>,
     /// Why the server may join. Not needed once it has data.
-    pub proof: Option<Proof>,
+    pub proof: Option<JoinCredential>,
 }
 
 impl Join {
@@ -63,7 +63,7 @@ pub fn is_loopback(address: &Address) -> bool {
 
 /// Why a server may join.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Proof {
+pub enum JoinCredential {
     /// It has an invitation, in this file.
     TokenFile(PathBuf),
     /// It has this invitation.

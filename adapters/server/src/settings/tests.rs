@@ -1,4 +1,4 @@
-use super::{DEV_PORT, Join, Origin, Proof, Settings, TokenKey};
+use super::{DEV_PORT, Join, JoinCredential, Origin, Settings, TokenKey};
 use std::path::Path;
 use tenure_core::config::Config;
 use tenure_core::ids::NodeId;
@@ -227,7 +227,7 @@ fn a_newcomer_says_where_it_is_and_whom_it_asks() {
     let settings = parse(NEWCOMER);
     let join = Join {
         addresses: vec!["127.0.0.1:7600".to_owned()],
-        proof: Some(Proof::TokenFile("/etc/join.token".into())),
+        proof: Some(JoinCredential::TokenFile("/etc/join.token".into())),
     };
     assert_eq!(settings.origin, Origin::Join(join));
     assert_eq!(settings.member.client, "127.0.0.1:7631");
@@ -235,7 +235,7 @@ fn a_newcomer_says_where_it_is_and_whom_it_asks() {
     let Origin::Join(join) = added.origin else {
         panic!("it joins");
     };
-    assert_eq!(join.proof, Some(Proof::Id(NodeId::new(4))));
+    assert_eq!(join.proof, Some(JoinCredential::Id(NodeId::new(4))));
     let (founder, _) = NEWCOMER.split_once("[join]").expect("it joins");
     let mut founder = parse(&founder.replace("token_key = \"token.key\"", ""));
     assert_eq!(founder.origin, Origin::Remembered);

@@ -1,16 +1,16 @@
 //! The disks of the servers.
 
-use super::{Check, Found};
-use crate::cluster::Status;
+use super::{Check, ClusterFindings};
+use crate::cluster::ReportedStatus;
 use crate::doctor::{FREE_BYTES_MIN, SYNC_MS_MAX, slow_disk};
 
-pub(super) fn judge(Found { servers, .. }: &Found) -> Vec<Check> {
+pub(super) fn judge(ClusterFindings { servers, .. }: &ClusterFindings) -> Vec<Check> {
     let slowest = servers.slowest_sync_ms();
     let good = format!("all have free space; the slowest sync takes {slowest:.1} ms");
     Check::good("disks", good).unless(servers.up().filter_map(disk))
 }
 
-fn disk((id, status): (u64, &Status)) -> Option<Check> {
+fn disk((id, status): (u64, &ReportedStatus)) -> Option<Check> {
     let (free_mb, sync_ms) = (status.disk.free_bytes >> 20, status.sync_ms_now());
     let what = |state: &str| format!("the disk of server {id} is {state}");
     let check = if status.disk.full {

@@ -1,7 +1,7 @@
 //! Checks whether all servers have the same token key, and how far its rotation is.
 
 use super::{Check, alike};
-use crate::cluster::{Servers, Status};
+use crate::cluster::{ClusterState, ReportedStatus};
 use std::cmp::Reverse;
 
 const GROUP: &str = "servers";
@@ -9,13 +9,13 @@ const GROUP: &str = "servers";
 const SWAPPED: usize = 2;
 
 /// Servers of an earlier version report no token key.
-pub(super) fn judge(servers: &Servers) -> Vec<Check> {
-    let has_key = |(_, status): &(u64, &Status)| !status.token_key.is_empty();
+pub(super) fn judge(servers: &ClusterState) -> Vec<Check> {
+    let has_key = |(_, status): &(u64, &ReportedStatus)| !status.token_key.is_empty();
     let up: Vec<_> = servers.up().filter(has_key).collect();
     let Some(steps) = up.iter().find_map(|(_, status)| steps(status)) else {
         return others(servers);
     };
-    let step_of = |(id, status): &(u64, &Status)| {
+    let step_of = |(id, status): &(u64, &ReportedStatus)| {
         let step = steps.iter().position(|step| *step == status.token_key);
         step.map(|step| (step, *id))
     };
@@ -42,7 +42,7 @@ pub(super) fn judge(servers: &Servers) -> Vec<Check> {
 
 /// The IDs that servers report after each step of the rotation of this server, from the old key
 /// alone to the new one alone.
-fn steps(status: &Status) -> Option<[String; 4]> {
+fn steps(status: &ReportedStatus) -> Option<[String; 4]> {
     let (first, second) = status.token_key.split_once('+')?;
     let (old, new) = match status.rotation.as_deref()? {
         "added" => (first, second),
@@ -80,7 +80,7 @@ fn signs(older: Option<Vec<u64>>) -> Check {
 }
 
 /// Finds the servers whose token key differs from that of most others.
-fn others(servers: &Servers) -> Vec<Check> {
+fn others(servers: &ClusterState) -> Vec<Check> {
     let mut said = alike(servers, |status| status.token_key.clone());
     said.remove("");
     let mut groups: Vec<_> = said.into_values().collect();

@@ -1,8 +1,8 @@
 //! Checks whether the servers have a majority, and whether they would still have one if another
 //! server failed.
 
-use super::{Check, Found, QUORUM_ONLY, alike};
-use crate::cluster::{Server, Servers, Status};
+use super::{Check, ClusterFindings, QUORUM_ONLY, alike};
+use crate::cluster::{ClusterState, ReportedServer, ReportedStatus};
 use crate::print::{joined, time};
 
 const GROUP: &str = "quorum";
@@ -13,14 +13,14 @@ const ELECTIONS_MAX: u64 = 5;
 /// More elections than that are a problem if they are more frequent than this.
 const ELECTION_EVERY_MS: u64 = 3_600_000;
 
-pub(super) fn judge(found: &Found) -> Vec<Check> {
+pub(super) fn judge(found: &ClusterFindings) -> Vec<Check> {
     let mut checks = vec![leader(found), majority(found)];
     checks.extend(elections(&found.servers));
     checks.extend(behind(&found.servers));
     checks
 }
 
-fn leader(found: &Found) -> Check {
+fn leader(found: &ClusterFindings) -> Check {
     let servers = &found.servers;
     let said = alike(servers, |status| status.leader);
     let newcomers: Vec<String> = found.newcomers().map(|id| id.to_string()).collect();
@@ -42,8 +42,8 @@ fn leader(found: &Found) -> Check {
     }
 }
 
-fn majority(found: &Found) -> Check {
-    let votes = |server: &&Server| matches!(server.role.as_str(), "voter" | QUORUM_ONLY);
+fn majority(found: &ClusterFindings) -> Check {
+    let votes = |server: &&ReportedServer| matches!(server.role.as_str(), "voter" | QUORUM_ONLY);
     let voters = found.servers.servers.iter().filter(votes);
     let all = voters.clone().count();
     let up = voters.filter(|server| server.status.is_some()).count();
@@ -74,7 +74,7 @@ fn majority(found: &Found) -> Check {
         .fix("start the servers that are down before another one fails")
 }
 
-fn elections(servers: &Servers) -> Option<Check> {
+fn elections(servers: &ClusterState) -> Option<Check> {
     let won: u64 = servers.up().map(|(_, status)| status.elections_won).sum();
     let longest = servers.most(|status| status.uptime_ms);
     if won <= ELECTIONS_MAX || longest / won > ELECTION_EVERY_MS {
@@ -85,9 +85,9 @@ fn elections(servers: &Servers) -> Option<Check> {
         .fix("check the sync times below, and the logs of the former leaders; after planned restarts there is nothing to do"))
 }
 
-fn behind(servers: &Servers) -> Vec<Check> {
+fn behind(servers: &ClusterState) -> Vec<Check> {
     let newest = servers.most(|status| status.decided);
-    let lags = |(id, status): (u64, &Status)| {
+    let lags = |(id, status): (u64, &ReportedStatus)| {
         let lag = newest.saturating_sub(status.applied);
         (lag > BEHIND_MAX).then(|| {
             Check::odd("log", format!("server {id} is {lag} entries behind"))

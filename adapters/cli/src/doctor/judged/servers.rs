@@ -1,13 +1,13 @@
 //! Checks each server.
 
-use super::{Check, Found, alike, keys, who_says};
-use crate::cluster::{Server, Servers, Status};
+use super::{Check, ClusterFindings, alike, keys, who_says};
+use crate::cluster::{ClusterState, ReportedServer, ReportedStatus};
 
 const GROUP: &str = "servers";
 /// The minimum number of connections. If a server supports fewer, its limit for open files is low.
 const CONNECTIONS_MIN: u64 = 1_000;
 
-pub(super) fn judge(found: &Found) -> Vec<Check> {
+pub(super) fn judge(found: &ClusterFindings) -> Vec<Check> {
     let servers = &found.servers;
     let count = servers.servers.len();
     let all_answer = Check::good(GROUP, format!("{count} of {count} answer"));
@@ -27,7 +27,7 @@ pub(super) fn judge(found: &Found) -> Vec<Check> {
 }
 
 /// The result for a server that does not answer. The error shows the likely cause.
-fn silent((server, error): (&Server, &str)) -> Check {
+fn silent((server, error): (&ReportedServer, &str)) -> Check {
     let id = server.id;
     let error_has = |words: &[&str]| words.iter().any(|word| error.contains(word));
     let down = |cause: &str| {
@@ -53,7 +53,7 @@ fn silent((server, error): (&Server, &str)) -> Check {
     }
 }
 
-fn versions(servers: &Servers) -> Option<Check> {
+fn versions(servers: &ClusterState) -> Option<Check> {
     let said = alike(servers, |status| status.version.clone());
     Some(match said.len() {
         0 => return None,
@@ -78,7 +78,11 @@ fn newcomer(id: u64) -> Check {
 }
 
 /// The problems of a server that answers.
-fn problems(found: &Found, Server { id, http, .. }: &Server, status: &Status) -> Vec<Check> {
+fn problems(
+    found: &ClusterFindings,
+    ReportedServer { id, http, .. }: &ReportedServer,
+    status: &ReportedStatus,
+) -> Vec<Check> {
     let mut checks = Vec::new();
     let other = status.id;
     if other != *id && other != 0 {
@@ -113,7 +117,7 @@ fn problems(found: &Found, Server { id, http, .. }: &Server, status: &Status) ->
     checks
 }
 
-fn faults(id: u64, status: &Status) -> Vec<Check> {
+fn faults(id: u64, status: &ReportedStatus) -> Vec<Check> {
     let fault = |count: u64, what: &str, cause: &str, fix: &str| {
         let what = format!("server {id} {what}, {count} times since its start");
         (count > 0).then(|| Check::odd(GROUP, what).cause(cause).fix(fix))
@@ -141,7 +145,7 @@ fn faults(id: u64, status: &Status) -> Vec<Check> {
     all.into_iter().flatten().collect()
 }
 
-impl Found {
+impl ClusterFindings {
     /// Servers that have joined and wait for approval.
     pub(super) fn newcomers(&self) -> impl Iterator<Item = u64> {
         let members = self.config.members.iter();

@@ -1,8 +1,8 @@
 //! Checks what the servers have in common: the configuration, the time and the locks.
 
-use super::{Check, Found, State, alike, who_says};
-use crate::cluster::Servers;
-use crate::doctor::asked::{Lock, Member, User, Zone};
+use super::{Check, ClusterFindings, Severity, alike, who_says};
+use crate::cluster::ClusterState;
+use crate::doctor::asked::{ReportedLock, ReportedMember, ReportedUser, ReportedZone};
 use crate::print::{at_most, millis, time};
 use tenure_core::values::{Address, quoted};
 
@@ -15,7 +15,7 @@ const QUOTA_PERCENT: u64 = 90;
 /// How long a lock without a timeout may be held without a warning while others wait for it.
 const STUCK_MS: u64 = 600_000;
 
-pub(super) fn judge(found: &Found) -> Vec<Check> {
+pub(super) fn judge(found: &ClusterFindings) -> Vec<Check> {
     let mut checks = vec![configuration(&found.servers)];
     checks.extend(found.config.members.iter().flat_map(addresses));
     checks.extend(found.moved.iter().map(moved));
@@ -27,7 +27,7 @@ pub(super) fn judge(found: &Found) -> Vec<Check> {
 }
 
 /// Compares the shared configuration by the number of its last change and its hash.
-fn configuration(servers: &Servers) -> Check {
+fn configuration(servers: &ClusterState) -> Check {
     let said = alike(servers, |status| (status.change, status.hash.clone()));
     let changes = alike(servers, |status| status.change);
     let all = who_says(&said, |(change, hash)| format!("change {change} {hash}"));
@@ -47,7 +47,7 @@ fn configuration(servers: &Servers) -> Check {
 
 /// Results for addresses of a member that are invalid. Servers of an earlier version accepted any
 /// text.
-fn addresses(member: &Member) -> impl Iterator<Item = Check> {
+fn addresses(member: &ReportedMember) -> impl Iterator<Item = Check> {
     let id = member.id;
     let all = [
         ("peer", &member.peer),
@@ -72,7 +72,7 @@ fn moved((id, configured, own): &(u64, String, String)) -> Check {
         .fix(format!("tenure member set {id} peer={own}"))
 }
 
-fn zones(zones: &[Zone]) -> Vec<Check> {
+fn zones(zones: &[ReportedZone]) -> Vec<Check> {
     let mut checks = Vec::new();
     for zone in zones {
         checks.extend(closed(zone));
@@ -87,7 +87,7 @@ fn zones(zones: &[Zone]) -> Vec<Check> {
     checks
 }
 
-fn closed(zone: &Zone) -> Option<Check> {
+fn closed(zone: &ReportedZone) -> Option<Check> {
     let (name, state) = (&zone.name, zone.state.as_deref()?);
     let why = match state {
         "draining" => {
@@ -103,9 +103,9 @@ fn closed(zone: &Zone) -> Option<Check> {
 fn quota(name: &str, kind: &str, used: u64, max: Option<u64>) -> Option<Check> {
     let max = max?;
     let (state, left) = match used {
-        used if used >= max => (State::Wrong, "is used up"),
+        used if used >= max => (Severity::Wrong, "is used up"),
         used if used.saturating_mul(100) >= max.saturating_mul(QUOTA_PERCENT) => {
-            (State::Odd, "is nearly used up")
+            (Severity::Odd, "is nearly used up")
         }
         _ => return None,
     };
@@ -123,7 +123,7 @@ fn quota(name: &str, kind: &str, used: u64, max: Option<u64>) -> Option<Check> {
 }
 
 /// The result for a lock whose holder need not renew it. If the holder dies, the lock stays held.
-fn stuck(lock: &Lock) -> Option<Check> {
+fn stuck(lock: &ReportedLock) -> Option<Check> {
     let holder = lock.holders.first()?;
     let is_endless = holder.remaining_ms.is_none() && holder.session.is_none();
     let is_stuck = is_endless && lock.waiting > 0 && holder.held_ms > STUCK_MS;
@@ -139,9 +139,9 @@ fn stuck(lock: &Lock) -> Option<Check> {
 
 /// Results for API keys that expire soon. A client whose key has expired gets no more locks, and
 /// loses those that it has.
-fn api_keys(users: &[User]) -> Vec<Check> {
+fn api_keys(users: &[ReportedUser]) -> Vec<Check> {
     let mut checks = Vec::new();
-    for User { user, api_keys } in users {
+    for ReportedUser { user, api_keys } in users {
         let ending = api_keys.iter().filter(|key| key.ends_soon);
         for key in ending {
             let what = format!("an API key of {user} ends in {}", days(key.remaining_ms));
@@ -167,7 +167,7 @@ fn days(millis: u64) -> String {
 
 /// Compares the clocks. Servers answer at different moments of the collection, so a difference up
 /// to its duration is ignored. A single clock cannot be compared.
-pub(super) fn clocks(found: &Found) -> Option<Check> {
+pub(super) fn clocks(found: &ClusterFindings) -> Option<Check> {
     let clocks = found.servers.up().map(|(id, status)| (status.clock_ms, id));
     let mut clocks: Vec<(u64, u64)> = clocks.collect();
     clocks.sort_unstable();

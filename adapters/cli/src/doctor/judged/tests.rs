@@ -1,6 +1,6 @@
-use super::{Found, judge};
-use crate::cluster::Servers;
-use crate::doctor::{Check, State};
+use super::{ClusterFindings, judge};
+use crate::cluster::ClusterState;
+use crate::doctor::{Check, Severity};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -40,7 +40,7 @@ fn holder(held_ms: u64, remaining_ms: Option<u64>) -> Value {
 fn checks(told: &Value) -> Vec<Check> {
     let of = |name: &str| told[name].clone();
     let servers = json!({ "servers": of("servers") });
-    judge(&Found {
+    judge(&ClusterFindings {
         servers: serde_json::from_value(servers).expect("they are servers"),
         took: Duration::from_millis(20),
         config: serde_json::from_value(of("config")).expect("it is one"),
@@ -53,7 +53,9 @@ fn checks(told: &Value) -> Vec<Check> {
 /// The results without those that report no problem.
 fn found(told: &Value) -> Vec<Check> {
     let checks = checks(told).into_iter();
-    checks.filter(|check| check.state != State::Good).collect()
+    checks
+        .filter(|check| check.state != Severity::Good)
+        .collect()
 }
 
 #[test]
@@ -72,7 +74,7 @@ fn who_is_well_hears_so() {
 type Fault = (
     &'static str,
     Value,
-    State,
+    Severity,
     &'static str,
     &'static str,
     &'static str,
@@ -85,7 +87,7 @@ fn down(error: &str) -> Value {
 
 #[rustfmt::skip]
 fn faults() -> Vec<Fault> {
-    use State::{Odd, Wrong};
+    use Severity::{Odd, Wrong};
     let full = "/config/zones/0/used";
     let used = |locks: u64| json!({ "locks": locks, "tickets": 0, "sessions": 0 });
     let asks = json!({ "id": 3, "peer": "h3:7602", "next": { "ask": "voter" } });
@@ -177,16 +179,16 @@ fn a_server_that_is_cut_off_is_told_from_a_cluster_without_a_leader() {
         others["servers"][index]["status"]["leader"] = json!(2);
     }
     let views = [alone, others].map(|view| serde_json::from_value(view).expect("it is one"));
-    let found = Found {
-        servers: Servers::merged(views.into()),
+    let found = ClusterFindings {
+        servers: ClusterState::merged(views.into()),
         took: Duration::from_secs(1),
-        config: super::Config::default(),
+        config: super::ReportedConfig::default(),
         locks: Vec::new(),
         moved: Vec::new(),
         users: Vec::new(),
     };
     let bad = judge(&found).into_iter();
-    let bad = bad.filter(|check| check.state != State::Good);
+    let bad = bad.filter(|check| check.state != Severity::Good);
     let bad: Vec<String> = bad.map(|check| check.what).collect();
     assert_eq!(bad, ["server 1 knows no leader, but server 2 leads"]);
 }
@@ -206,10 +208,10 @@ fn it_is_said_how_many_may_still_fail() {
     };
     let one = without(1);
     let spare = "2 of 3 voters answer, and no more may fail".to_owned();
-    assert!(one.contains(&(State::Odd, spare)), "{one:?}");
+    assert!(one.contains(&(Severity::Odd, spare)), "{one:?}");
     let two = without(2);
     let lost = "1 of 3 voters answer, and 2 are needed".to_owned();
-    assert!(two.contains(&(State::Wrong, lost)), "{two:?}");
+    assert!(two.contains(&(Severity::Wrong, lost)), "{two:?}");
 }
 
 /// A single clock cannot be compared.

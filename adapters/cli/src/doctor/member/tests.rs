@@ -1,5 +1,5 @@
 use super::{checks, files, way_out};
-use crate::doctor::State;
+use crate::doctor::Severity;
 use bytes::BytesMut;
 use std::fs::{self, File};
 use std::io::ErrorKind;
@@ -29,7 +29,7 @@ fn folder(member: SocketAddr) -> TempDir {
 /// The problems that are found there.
 async fn wrong(folder: &Path) -> Vec<String> {
     let checks = checks(&folder.join("t.toml")).await.into_iter();
-    let wrong = checks.filter(|check| check.state == State::Wrong);
+    let wrong = checks.filter(|check| check.state == Severity::Wrong);
     wrong.map(|check| check.what).collect()
 }
 

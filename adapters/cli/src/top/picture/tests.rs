@@ -1,10 +1,10 @@
-use super::{Contended, Picture, Seen, blockers};
-use crate::cluster::Servers;
+use super::{ClusterSample, LockRow, Picture, blockers};
+use crate::cluster::ClusterState;
 use serde_json::{Value, json};
 use tenure_core::time::HostTime;
 
 fn told(locks: &[Value], waiting: u64) -> String {
-    let locks: Vec<_> = locks.iter().map(Contended::of).collect();
+    let locks: Vec<_> = locks.iter().map(LockRow::of).collect();
     blockers(&locks, waiting)
 }
 
@@ -28,8 +28,8 @@ fn changes_are_those_of_locks() {
     let seen = |at_s: u64, changes: u64| {
         let status = json!({ "id": 1, "leader": 1, "decided": 50 * at_s, "lock_changes": changes });
         let servers = json!({ "servers": [{ "id": 1, "status": status }] });
-        Seen {
-            servers: serde_json::from_value::<Servers>(servers).expect("it is one"),
+        ClusterSample {
+            servers: serde_json::from_value::<ClusterState>(servers).expect("it is one"),
             locks: Vec::new(),
             when: HostTime::from_nanos(at_s * 1_000_000_000),
         }
