@@ -77,7 +77,7 @@ pub(crate) fn make_shared_key(data: &Path) -> Result<(), Exit> {
 }
 
 /// A server reports that it leads, or its process has ended.
-enum News {
+enum ServerReport {
     Leads(u16),
     Gone(u16, Option<i32>),
 }
@@ -117,8 +117,7 @@ pub(crate) fn run(serve: &Serve) -> Result<(), Exit> {
 /// Checks whether the ports are free. Otherwise each server would report it, after the banner.
 fn look_for_others(dev: &DevServers) -> Result<(), Exit> {
     for member in 1..=dev.count {
-        let settings = dev.settings(member);
-        let own = settings.member();
+        let own = dev.settings(member).member;
         for address in [&own.http, &own.client, &own.peer] {
             let in_use = |error| Exit::system(format!("{address}: {error}; {IN_THE_WAY}"));
             TcpListener::bind(address).map_err(in_use)?;
@@ -128,23 +127,23 @@ fn look_for_others(dev: &DevServers) -> Result<(), Exit> {
 }
 
 /// Passes on the reports of a server until its process ends.
-fn listen(member: u16, mut child: Child, tell: &mpsc::Sender<News>) {
+fn listen(member: u16, mut child: Child, tell: &mpsc::Sender<ServerReport>) {
     if let Some(stdout) = child.stdout.take() {
         for line in BufReader::new(stdout).lines().map_while(Result::ok) {
-            if line == "leads" && tell.blocking_send(News::Leads(member)).is_err() {
+            if line == "leads" && tell.blocking_send(ServerReport::Leads(member)).is_err() {
                 break;
             }
         }
     }
     let code = child.wait().ok().and_then(|status| status.code());
     // This fails if the process is ending.
-    drop(tell.blocking_send(News::Gone(member, code)));
+    drop(tell.blocking_send(ServerReport::Gone(member, code)));
 }
 
 async fn watch(
     dev: &DevServers,
     servers: &mut [Started],
-    mut news: mpsc::Receiver<News>,
+    mut news: mpsc::Receiver<ServerReport>,
 ) -> Result<(), Exit> {
     let (mut leader, mut lost_at) = (None, None);
     let mut stop = StopSignals::listen()?;
@@ -157,12 +156,12 @@ async fn watch(
             }
         };
         match told {
-            Some(News::Leads(member)) if leader != Some(member) => {
+            Some(ServerReport::Leads(member)) if leader != Some(member) => {
                 print(&leads(dev, member, servers, lost_at.take()));
                 leader = Some(member);
             }
-            Some(News::Leads(_)) => {}
-            Some(News::Gone(member, code)) => {
+            Some(ServerReport::Leads(_)) => {}
+            Some(ServerReport::Gone(member, code)) => {
                 if leader.is_none() && code.is_some_and(|code| code != 0) {
                     // The server did not start, and has printed why.
                     stop_all(servers, &mut news).await;
@@ -179,7 +178,7 @@ async fn watch(
 }
 
 /// Asks all servers to stop, and waits for them.
-async fn stop_all(servers: &mut [Started], news: &mut mpsc::Receiver<News>) {
+async fn stop_all(servers: &mut [Started], news: &mut mpsc::Receiver<ServerReport>) {
     for server in servers {
         server.stdin = None;
     }
@@ -197,15 +196,15 @@ fn banner(dev: &DevServers, servers: &[Started]) -> String {
         "Tenure {version}, {count} development servers. Loopback only, {tls}. Data: {data}\n"
     );
     let all: Vec<Settings> = (1..=count).map(|member| dev.settings(member)).collect();
-    for (one, Started { pid, .. }) in all.iter().map(Settings::member).zip(servers) {
+    for (one, Started { pid, .. }) in all.iter().map(|one| &one.member).zip(servers) {
         let (member, http, native) = (one.node.get(), &one.http, &one.client);
         text += &format!("  server {member}   pid {pid}   http {http}   native {native}\n");
     }
-    let native: Vec<&String> = all.iter().map(|one| &one.member().client).collect();
+    let native: Vec<&String> = all.iter().map(|one| &one.member.client).collect();
     if dev.tls {
         return text + &with_root(&dev.data) + &endpoints(&native);
     }
-    let http = &all[0].member().http;
+    let http = &all[0].member.http;
     text + &format!("  dashboard http://{http}/ui\n") + &curl(http) + &endpoints(&native)
 }
 
@@ -216,17 +215,50 @@ fn leads(dev: &DevServers, member: u16, servers: &[Started], lost_at: Option<Hos
         return format!("{leads}. To see a failover, kill it:  kill -9 {pid}\n");
     };
     let after = clock::now().since(lost_at).as_secs_f64();
-    let settings = dev.settings(member);
-    let http = &settings.member().http;
+    let http = dev.settings(member).member.http;
+    let scheme = if dev.tls { "https" } else { "http" };
     format!(
-        "{leads}, {after:.2} s after the last leader ended.   http {http}   dashboard http://{http}/ui\n"
+        "{leads}, {after:.2} s after the last leader ended.   http {http}   dashboard {scheme}://{http}/ui\n"
     )
 }
 
 fn gone(dev: &DevServers, member: u16, pid: u32) -> String {
     let (servers, port, data) = (dev.count, dev.port, dev.data.display());
+    let tls = if dev.tls { " --tls" } else { "" };
     format!(
-        "Server {member} (pid {pid}) has ended. Restart it:  tenure serve --dev \
+        "Server {member} (pid {pid}) has ended. Restart it:  tenure serve --dev{tls} \
          --servers {servers} --port {port} --data {data} --member {member}\n"
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{DevServers, Started, gone, leads};
+    use tenure_core::time::HostTime;
+
+    #[test]
+    fn the_lines_of_a_failover_fit_servers_with_and_without_tls() {
+        for (tls, options, scheme) in [(false, "--dev", "http"), (true, "--dev --tls", "https")] {
+            let dev = DevServers {
+                data: "dev".into(),
+                port: 7600,
+                count: 3,
+                tls,
+            };
+            let wanted = format!(
+                "Server 2 (pid 7) has ended. Restart it:  \
+                 tenure serve {options} --servers 3 --port 7600 --data dev --member 2\n"
+            );
+            assert_eq!(gone(&dev, 2, 7), wanted);
+            let servers = [Started {
+                pid: 6,
+                stdin: None,
+            }];
+            let line =
+                tenure_rt::block_on(async { leads(&dev, 1, &servers, Some(HostTime::ZERO)) });
+            let line = line.expect("there is a runtime");
+            let wanted = format!("dashboard {scheme}://127.0.0.1:7600/ui\n");
+            assert!(line.ends_with(&wanted), "{line}");
+        }
+    }
 }

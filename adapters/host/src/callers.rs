@@ -21,11 +21,11 @@ pub(crate) struct Connections {
 struct Connection {
     replies: Box<dyn Replies>,
     /// The requests whose last reply is still to come.
-    waiting: BTreeMap<u64, Waiting>,
+    waiting: BTreeMap<u64, TimedRequest>,
     touched: bool,
 }
 
-struct Waiting {
+struct TimedRequest {
     since: HostTime,
     /// The metric for the time until the next reply.
     measured: Histogram,
@@ -59,7 +59,7 @@ impl Connections {
     /// Registers the request `tag`. Returns false if its connection has ended.
     pub(crate) fn asked(&mut self, tag: Tag, request: &Request, now: HostTime) -> bool {
         let ask = &request.ask;
-        let waiting = Waiting {
+        let waiting = TimedRequest {
             since: now,
             measured: self.metrics.of(ask).clone(),
             in_line: self.metrics.zones.waits(request.zone).clone(),
@@ -100,11 +100,11 @@ impl Connections {
             return;
         };
         let took = now.since(waiting.since).as_secs_f64();
-        if waiting.leaves && !is_last(&reply) {
-            caller.waiting.remove(&tag.request);
-        } else if is_last(&reply) {
+        if is_last(&reply) {
             waiting.measured.observe(took);
             self.metrics.refused(&reply);
+            caller.waiting.remove(&tag.request);
+        } else if waiting.leaves {
             caller.waiting.remove(&tag.request);
         } else if !waiting.may_take_long {
             waiting.measured.observe(took);

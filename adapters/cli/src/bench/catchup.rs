@@ -6,13 +6,14 @@
 //! duration of an acquire before that, while the follower is away, while it catches up, and
 //! afterwards.
 
-use super::native::{self, Client};
-use super::own::Own;
+use super::native::{self, NativeClient};
+use super::own::LocalCluster;
 use super::report::Samples;
-use super::{Bench, Outcome, Speaks, no_service};
-use crate::exit::{Code, Exit};
+use super::{Bench, BenchResult, Speaks, no_service, results};
+use crate::exit::Exit;
 use rustix::process::Signal;
 use std::io;
+use std::mem::take;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -34,7 +35,7 @@ const STOP: usize = PHASES.len();
 
 /// The result of the measurement.
 #[derive(Debug)]
-pub(super) struct Report {
+pub(super) struct CatchUpReport {
     clients: u32,
     /// How many slots the follower was behind when it was started again.
     behind: u64,
@@ -42,49 +43,34 @@ pub(super) struct Report {
     samples: [Samples; STOP],
 }
 
-pub(super) async fn measure(bench: &Bench) -> Result<Report, Exit> {
-    if bench.servers < 3 {
-        let message = "--catch-up needs at least three servers";
-        return Err(Exit::new(Code::Usage, message));
-    }
-    let mut own = Own::start(bench).await?;
+pub(super) async fn measure(bench: &Bench) -> Result<CatchUpReport, Exit> {
+    let mut own = LocalCluster::start_for_faults(bench, "--catch-up").await?;
     let leader = own.leader().await?;
     let away = (leader + 1) % own.count();
     let mut stay = own.endpoints(Speaks::Native);
     stay.remove(away);
     let phase = Arc::new(AtomicUsize::new(0));
     let each = HELD / bench.clients;
-    let filling: Vec<_> = (0..bench.clients)
-        .map(|number| spawn(begin(number, each, stay[number as usize % stay.len()])))
-        .collect();
-    let mut filled = Vec::new();
-    for client in filling {
-        filled.push(client.await.map_err(Exit::system)?.map_err(no_service)?);
-    }
+    let fill = |number| spawn(begin(number, each, stay[number as usize % stay.len()]));
+    let filled = results((0..bench.clients).map(fill).collect()).await?;
     let run = |client| spawn(cycles(client, Arc::clone(&phase)));
-    let clients: Vec<_> = filled.into_iter().map(run).collect();
+    let clients = filled.into_iter().map(run).collect();
     let seconds = Duration::from_secs_f64(bench.seconds);
     let (behind, lasted) = phases(&mut own, leader, away, seconds, &phase).await?;
-    let mut samples: [Samples; STOP] = Default::default();
-    for client in clients {
-        let noted = client.await.map_err(Exit::system)?.map_err(no_service)?;
-        for (all, noted) in samples.iter_mut().zip(noted) {
-            all.add(noted);
-        }
-    }
-    samples.iter_mut().for_each(Samples::sort);
-    Ok(Report {
+    let mut noted = results(clients).await?;
+    let of_phase = |at: usize| Samples::sorted(noted.iter_mut().map(|one| take(&mut one[at])));
+    Ok(CatchUpReport {
         clients: bench.clients,
         behind,
         lasted,
-        samples,
+        samples: std::array::from_fn(of_phase),
     })
 }
 
 /// Runs all phases. `leader` and `away` are the indexes of the leader and the follower. Returns how
 /// far the follower was behind, and the duration of each phase.
 async fn phases(
-    own: &mut Own,
+    own: &mut LocalCluster,
     leader: usize,
     away: usize,
     seconds: Duration,
@@ -116,7 +102,7 @@ async fn phases(
 
 /// Waits until the logs of all servers but `away` begin above `slot`. A log keeps the entries above
 /// the second newest snapshot.
-async fn log_goes(own: &Own, away: usize, slot: u64) -> Result<(), Exit> {
+async fn log_goes(own: &LocalCluster, away: usize, slot: u64) -> Result<(), Exit> {
     let until = clock::now().plus(PATIENCE);
     while clock::now() < until {
         let mut all = true;
@@ -149,8 +135,8 @@ async fn meet(leader: SocketAddr, away: SocketAddr) -> Result<(), Exit> {
 }
 
 /// Connects a client that holds its part of the locks.
-async fn begin(number: u32, count: u32, endpoint: SocketAddr) -> io::Result<Client> {
-    let mut client = Client::connect(endpoint, &format!("bench/{number}")).await?;
+async fn begin(number: u32, count: u32, endpoint: SocketAddr) -> io::Result<NativeClient> {
+    let mut client = NativeClient::connect(endpoint, &format!("bench/{number}")).await?;
     for lock in 0..count {
         client.hold(&format!("held/{number}/{lock}")).await?;
     }
@@ -158,22 +144,21 @@ async fn begin(number: u32, count: u32, endpoint: SocketAddr) -> io::Result<Clie
 }
 
 /// Runs a client until the end. Returns its samples for each phase.
-async fn cycles(mut client: Client, phase: Arc<AtomicUsize>) -> io::Result<[Samples; STOP]> {
+async fn cycles(mut client: NativeClient, phase: Arc<AtomicUsize>) -> io::Result<[Samples; STOP]> {
     let mut samples: [Samples; STOP] = Default::default();
     loop {
         let before = phase.load(Ordering::Relaxed);
         let begin = clock::now();
         let held = client.cycle().await?;
         // A cycle that spans two phases counts for the first.
-        let Some(samples) = samples.get_mut(before) else {
-            break;
-        };
-        samples.note(held.since(begin), clock::now().since(begin));
+        match samples.get_mut(before) {
+            Some(of_phase) => of_phase.note(held.since(begin), clock::now().since(begin)),
+            None => return Ok(samples),
+        }
     }
-    Ok(samples)
 }
 
-impl Report {
+impl CatchUpReport {
     fn rows(&self) -> impl Iterator<Item = (&str, f64, [f64; 5])> {
         PHASES.into_iter().enumerate().map(|(at, name)| {
             let (seconds, samples) = (self.lasted[at].as_secs_f64(), &self.samples[at]);
@@ -184,7 +169,7 @@ impl Report {
     }
 }
 
-impl Outcome for Report {
+impl BenchResult for CatchUpReport {
     fn json(&self) -> String {
         let row = |(name, seconds, [rate, p50, p99, p999, worst]): (&str, f64, [f64; 5])| {
             let name = name.replace(' ', "_");
@@ -214,8 +199,8 @@ impl Outcome for Report {
 
 #[cfg(test)]
 mod tests {
-    use super::{Report, STOP, Samples};
-    use crate::bench::Outcome as _;
+    use super::{CatchUpReport, STOP, Samples};
+    use crate::bench::BenchResult as _;
     use std::time::Duration;
 
     #[test]
@@ -223,7 +208,7 @@ mod tests {
         let mut samples: [Samples; STOP] = Default::default();
         let us = Duration::from_micros;
         samples[2].note(us(1500), us(3000));
-        let report = Report {
+        let report = CatchUpReport {
             clients: 2,
             behind: 9,
             lasted: [Duration::from_secs(1); STOP],

@@ -1,6 +1,6 @@
 //! The servers that a bench starts: processes on loopback, with files in a temporary folder.
 
-use super::native::Client;
+use super::native::NativeClient;
 use super::usage::Usage;
 use super::{Bench, Speaks};
 use crate::exit::{Code, Exit};
@@ -16,46 +16,55 @@ use std::time::Duration;
 use tenure_core::token::ApiKey;
 use tenure_rt::clock;
 use tenure_rt::net::Dialer;
-use tenure_server::Root;
+use tenure_server::RootAccess;
 
 /// How long a server may take to answer or to report its state.
 pub(super) const PATIENCE: Duration = Duration::from_secs(20);
 
 /// Running servers. Dropping this ends them and removes their files.
-pub(super) struct Own {
-    pub(super) servers: Vec<Server>,
+pub(super) struct LocalCluster {
+    pub(super) servers: Vec<ServerProcess>,
     dev: DevServers,
-    _folder: Folder,
+    _folder: TempFolder,
     /// How clients connect to the servers.
     pub(super) dialer: Dialer,
     /// The time from the start of the first process to the first lock.
     pub(super) cold_start: Duration,
 }
 
-pub(super) struct Server {
+pub(super) struct ServerProcess {
     member: u16,
-    process: Process,
+    process: ChildGuard,
     said: mpsc::Receiver<String>,
     /// Whether the server last reported that it leads.
     leads: Cell<bool>,
 }
 
 /// A process that ends when this is dropped.
-pub(super) struct Process(pub(super) Child);
+pub(super) struct ChildGuard(pub(super) Child);
 
 /// A folder that is removed when this is dropped.
-pub(super) struct Folder(pub(super) PathBuf);
+pub(super) struct TempFolder(pub(super) PathBuf);
 
-impl Own {
+impl LocalCluster {
     pub(super) async fn start(bench: &Bench) -> Result<Self, Exit> {
         Self::start_as(bench, false).await
+    }
+
+    /// Starts servers for the measurement of `option`, in which one of them fails.
+    pub(super) async fn start_for_faults(bench: &Bench, option: &str) -> Result<Self, Exit> {
+        if bench.servers < 3 {
+            let message = format!("{option} needs at least three servers");
+            return Err(Exit::usage(message));
+        }
+        Self::start(bench).await
     }
 
     /// Starts servers with or without TLS.
     pub(super) async fn start_as(bench: &Bench, tls: bool) -> Result<Self, Exit> {
         let name = if tls { "bench-tls" } else { "bench" };
         let name = format!("tenure-{name}-{}", std::process::id());
-        let folder = Folder(bench.data.join(name));
+        let folder = TempFolder(bench.data.join(name));
         make_shared_key(&folder.0)?;
         let no_ports = || Exit::system("no free ports on 127.0.0.1 between 20000 and 30000");
         let dev = DevServers {
@@ -65,20 +74,18 @@ impl Own {
             tls,
         };
         let dialer = match tls {
-            true => Root::open(&folder.0).map_err(Exit::system)?.dialer,
+            true => RootAccess::open(&folder.0).map_err(Exit::system)?.dialer,
             false => Dialer::PLAIN,
         };
         let begin = clock::now();
+        let servers = (1..=dev.count).map(|member| ServerProcess::start(&dev, member));
         let mut own = Self {
             dialer,
-            servers: Vec::new(),
+            servers: servers.collect::<io::Result<_>>()?,
             dev,
             _folder: folder,
             cold_start: Duration::ZERO,
         };
-        for member in 1..=bench.servers {
-            own.servers.push(Server::start(&own.dev, member)?);
-        }
         for server in &own.servers {
             let knows = |line: &str| line == "leads" || line.starts_with("follows");
             server.hear(|line| knows(line).then_some(()))?;
@@ -86,7 +93,7 @@ impl Own {
         let at = own.endpoints(Speaks::Native)[0];
         let by = (&own.dialer, &ApiKey::default());
         let silent = |error| Exit::new(Code::NoService, error);
-        let first = Client::connect_by(by, at, "bench/first").await;
+        let first = NativeClient::connect_by(by, at, "bench/first").await;
         let held = first.map_err(silent)?.cycle().await.map_err(silent)?;
         own.cold_start = held.since(begin);
         Ok(own)
@@ -99,10 +106,10 @@ impl Own {
     /// The addresses of the servers for clients of this protocol.
     pub(super) fn endpoints(&self, speaks: Speaks) -> Vec<SocketAddr> {
         let members = (1..=self.dev.count).map(|member| {
-            let settings = self.dev.settings(member);
+            let member = self.dev.settings(member).member;
             let address = match speaks {
-                Speaks::Native => &settings.member().client,
-                Speaks::Http | Speaks::Etcd => &settings.member().http,
+                Speaks::Native => member.client,
+                Speaks::Http | Speaks::Etcd => member.http,
             };
             address.parse().expect("development servers have numbers")
         });
@@ -113,7 +120,7 @@ impl Own {
     pub(super) async fn leader(&self) -> Result<usize, Exit> {
         let until = clock::now().plus(PATIENCE);
         while clock::now() < until {
-            if let Some(place) = self.servers.iter().position(Server::leads) {
+            if let Some(place) = self.servers.iter().position(ServerProcess::leads) {
                 return Ok(place);
             }
             clock::sleep(Duration::from_millis(5)).await;
@@ -123,7 +130,7 @@ impl Own {
 
     /// Starts a killed server again. Does not wait for it.
     pub(super) fn restart(&mut self, place: usize) -> Result<(), Exit> {
-        self.servers[place] = Server::start(&self.dev, self.servers[place].member)?;
+        self.servers[place] = ServerProcess::start(&self.dev, self.servers[place].member)?;
         Ok(())
     }
 
@@ -141,15 +148,12 @@ impl Own {
 
     /// What all servers together have used so far.
     pub(super) fn usage(&self) -> Result<Usage, Exit> {
-        let mut total = Usage::default();
-        for server in &self.servers {
-            total = total.plus(&server.usage()?);
-        }
-        Ok(total)
+        let add = |total: Usage, server: &ServerProcess| Ok(total.plus(&server.usage()?));
+        self.servers.iter().try_fold(Usage::default(), add)
     }
 }
 
-impl Server {
+impl ServerProcess {
     fn start(dev: &DevServers, member: u16) -> io::Result<Self> {
         let mut child = dev.command(member).spawn()?;
         let stdout = BufReader::new(child.stdout.take().expect("standard output is a pipe"));
@@ -158,7 +162,7 @@ impl Server {
         std::thread::spawn(move || lines.try_for_each(|line| tell.send(line)));
         Ok(Self {
             member,
-            process: Process(child),
+            process: ChildGuard(child),
             said,
             leads: Cell::new(false),
         })
@@ -210,7 +214,7 @@ impl Server {
     }
 }
 
-impl Drop for Process {
+impl Drop for ChildGuard {
     fn drop(&mut self) {
         // The process may have ended by itself.
         if self.0.kill().is_ok() {
@@ -219,7 +223,7 @@ impl Drop for Process {
     }
 }
 
-impl Drop for Folder {
+impl Drop for TempFolder {
     fn drop(&mut self) {
         if let Err(error) = std::fs::remove_dir_all(&self.0) {
             tracing::warn!(%error, folder = %self.0.display(), "the servers' files can't be removed");

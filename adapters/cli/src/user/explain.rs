@@ -3,9 +3,9 @@
 //! The command reads the rules, and applies the function by which the servers decide. So the servers
 //! need no request in which one user acts as another.
 
-use crate::args::{Acquire, Output};
+use crate::args::{AcquireArgs, Output};
 use crate::config::text;
-use crate::exit::{Code, Exit};
+use crate::exit::Exit;
 use crate::print;
 use crate::web;
 use serde_json::{Value, json};
@@ -18,19 +18,19 @@ use tenure_core::wire::codes;
 /// Stands for the zone of the claim: the list of users names zones, and has no numbers.
 const ZONE: ZoneId = ZoneId::new(0);
 
-pub(crate) async fn explain(user: &str, asked: &Acquire) -> Result<(), Exit> {
+pub(crate) async fn explain(user: &str, asked: &AcquireArgs) -> Result<(), Exit> {
     let (claim, zone) = (&asked.claim, &asked.view.service.zone);
     let users = web::get(&asked.view.service, "/v1/users").await?;
     let rights = rights_in(zone, &users).ok_or_else(|| {
         let why = "the servers have rights that this version does not know: use their version";
-        Exit::new(Code::Refused, why)
+        Exit::refused(why)
     })?;
     let reach = rights.reach(user, Verb::Lock, Some(ZONE));
     let own_mode = claim.and.iter().map(|part| &part.key);
     let mut locks = Vec::new();
     for key in claim.names.iter().chain(own_mode).chain(&claim.or) {
         match claim.overlap {
-            true => locks.extend(key.each_pair().map_err(|why| Exit::new(Code::Usage, why))?),
+            true => locks.extend(key.each_pair().map_err(Exit::usage)?),
             false => locks.push(key.clone()),
         }
     }
@@ -57,7 +57,7 @@ pub(crate) async fn explain(user: &str, asked: &Acquire) -> Result<(), Exit> {
     }
     if is_refused {
         let why = format!("it would be refused: {detail}");
-        return Err(Exit::new(Code::Refused, why));
+        return Err(Exit::refused(why));
     }
     Ok(())
 }
