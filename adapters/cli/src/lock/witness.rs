@@ -6,7 +6,7 @@
 //! cases apart. So the group also contains a process that only listens. A signal that it got too
 //! was sent to the whole group.
 //!
-//! On a busy machine the witness may report late. So the wrapper sends it SIGCONT before it decides
+//! On a busy machine the witness may report late. So the wrapper sends it [`PROBE`] before it decides
 //! that there is no report, and waits for the answer, which follows all earlier reports.
 
 use super::PASSED_ON;
@@ -30,7 +30,10 @@ pub(super) const WITNESS: &str = "__witness";
 /// within this time.
 const ALL_AT_ONCE: Duration = Duration::from_millis(10);
 
-/// How long the wrapper waits for the witness to answer SIGCONT.
+/// Asks the witness to answer. It has no other effect, whereas SIGCONT would discard a pending SIGTSTP.
+const PROBE: Signal = Signal::URG;
+
+/// How long the wrapper waits for the witness to answer [`PROBE`].
 const ANSWER_PATIENCE: Duration = Duration::from_secs(1);
 
 /// Not a signal: the witness listens, and has reported all signals so far.
@@ -44,7 +47,7 @@ pub(super) struct Witness {
     heard: BTreeMap<i32, HostTime>,
     /// The signals that the wrapper got, each with the time until which the witness may report it.
     asked: VecDeque<(i32, HostTime)>,
-    /// Whether the wrapper waits for the witness to answer SIGCONT.
+    /// Whether the wrapper waits for the witness to answer [`PROBE`].
     is_probing: bool,
     /// For each signal the time until which another one belongs to it.
     merged: BTreeMap<i32, HostTime>,
@@ -120,6 +123,10 @@ impl Witness {
             match (told, self.is_probing) {
                 // The command should rather get a signal twice than not at all.
                 (None | Some(LISTENS), true) => return self.decided(signal, false),
+                // The wrapper stops with its command. A late SIGTSTP would stop both again after `fg`.
+                (None, false) if signal == Signal::TSTP.as_raw() => {
+                    return self.decided(signal, false);
+                }
                 (None, false) => self.probe(),
                 (Some(told), _) => self.hear(told),
             }
@@ -127,7 +134,7 @@ impl Witness {
     }
 
     fn probe(&mut self) {
-        self.wake();
+        self.send(PROBE);
         self.is_probing = true;
         if let Some((_, until)) = self.asked.front_mut() {
             *until = clock::now().plus(ANSWER_PATIENCE);
@@ -182,14 +189,14 @@ impl Witness {
 pub(super) fn run() -> Result<(), Exit> {
     block_on(async {
         // Of several signals that are pending, the first in this list is reported first.
-        let all = PASSED_ON.iter().chain([&Signal::CONT]);
+        let all = PASSED_ON.iter().chain([&PROBE]);
         let mut signals = Signals::listen(all.map(|signal| signal.as_raw()))?;
         set_parent_process_death_signal(Some(Signal::KILL)).map_err(io::Error::from)?;
         let (mut wrapper, mut told) = (io::stdout(), LISTENS);
         loop {
             wrapper.write_all(&[told])?;
             wrapper.flush()?;
-            let heard = Some(signals.heard().await).filter(|it| *it != Signal::CONT.as_raw());
+            let heard = Some(signals.heard().await).filter(|it| *it != PROBE.as_raw());
             told = heard.and_then(|it| it.try_into().ok()).unwrap_or(LISTENS);
         }
     })?

@@ -193,19 +193,20 @@ impl Wrapper {
                         family.kill();
                     }
                 },
-                signal = self.signals.heard() => match Signal::from_named_raw(signal) {
-                    Some(Signal::CONT) => {
+                signal = self.signals.heard() => {
+                    if signal == Signal::CONT.as_raw() {
                         self.witness.wake();
-                        self.witness.ask(signal); // keeps the order of the signals
                     }
-                    Some(Signal::HUP | Signal::INT | Signal::QUIT | Signal::TERM) => {
-                        self.witness.ask(signal);
+                    self.witness.ask(signal); // also for SIGCONT, to keep the order of the signals
+                }
+                heard = self.witness.answer() => {
+                    pass_on(heard, command);
+                    let ends = [Signal::HUP, Signal::INT, Signal::QUIT, Signal::TERM];
+                    if ends.map(Signal::as_raw).contains(&heard.signal) {
                         let patience = stop_timeout.map(|patience| clock::now().plus(patience));
                         kill_at = kill_at.min(patience.unwrap_or(HostTime::MAX));
                     }
-                    _ => self.witness.ask(signal),
-                },
-                heard = self.witness.answer() => pass_on(heard, command),
+                }
                 () = clock::sleep(kill_at.since(clock::now())), if kill_at < HostTime::MAX => {
                     kill_at = HostTime::MAX;
                     family.kill();
