@@ -1,6 +1,6 @@
 //! Runs scripted schedules with real nodes and real logs. The script says which links are cut,
 //! which disks are slow and which servers crash. Otherwise messages and disks take no time, so a
-//! page shows only what matters (`sim/src/book`).
+//! page shows only what matters (`sim/src/scripts.rs`).
 
 mod clients;
 mod effects;

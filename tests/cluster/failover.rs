@@ -10,7 +10,7 @@ use tenure_core::wire::client::ServerMessage;
 use tenure_tests::members::{Members, PATIENCE};
 use tenure_tests::native::{Native, acquire};
 
-/// A failover takes 0.2 s, up to 0.3 s after a kill and up to 1 s otherwise (docs/PERFORMANCE.md).
+/// A failover takes milliseconds after a kill, and up to 0.2 s otherwise (docs/PERFORMANCE.md).
 /// A busy machine may stall now and then, but not for seconds in half of the cases.
 const MIDDLE_MAX: Duration = Duration::from_secs(3);
 

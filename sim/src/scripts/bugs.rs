@@ -1,11 +1,11 @@
-//! Scripts for fixed bugs: each shows the situation in which a bug was found, and the correct
-//! behaviour. The head of a page describes the bug. The transcript changes if the fix breaks.
+//! Scripts against bugs: each shows a situation that is easy to get wrong, and the correct
+//! behaviour. The head of a page describes the bug. The transcript changes if the code has it.
 
 use super::{Page, forgetful, growing, narrow, page};
 use crate::disk::Fate;
 use crate::stage::Stage;
 
-/// All pages about bugs, in the order in which they were found.
+/// All pages about bugs, in the order of their numbers.
 pub(super) const PAGES: &[Page] = &[
     page("0012-a-guess-is-no-word", 3, a_guess_is_no_word),
     page("0013-read-what-is-applied", 3, read_what_is_applied),
