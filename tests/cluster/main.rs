@@ -17,6 +17,7 @@ mod gone;
 mod grow;
 mod kill;
 mod load;
+mod manual;
 mod metrics;
 mod names;
 mod operators;

@@ -3,6 +3,7 @@
 mod arrows;
 mod cited;
 mod deps;
+mod links;
 mod merges;
 mod rooms;
 mod selects;

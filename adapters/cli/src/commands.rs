@@ -177,6 +177,31 @@ mod tests {
         assert!(Cli::try_parse_from(["tenure", "lock", "--", "true"]).is_err());
     }
 
+    /// The examples in code blocks run in `tests/cluster/manual.rs`. Those in sentences are often
+    /// incomplete, and have placeholders.
+    #[test]
+    fn the_commands_and_flags_in_the_sentences_of_the_manual_exist() {
+        let docs = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs"));
+        let pages = docs.expect("it is there").flatten();
+        let text = pages.filter_map(|page| std::fs::read_to_string(page.path()).ok());
+        let text: String = text.collect();
+        let quoted = text.split("`tenure ").skip(1);
+        let lines: Vec<&str> = quoted.filter_map(|rest| rest.split('`').next()).collect();
+        assert!(lines.len() > 50);
+        for line in lines {
+            let mut command = Cli::command();
+            command.build();
+            for word in line.split(' ').take_while(|word| *word != "--") {
+                if let Some(flag) = word.strip_prefix("--") {
+                    let mut known = command.get_arguments();
+                    assert!(known.any(|it| it.get_long() == Some(flag)), "{line}");
+                } else if command.has_subcommands() {
+                    command = command.find_subcommand(word).expect(line).clone();
+                }
+            }
+        }
+    }
+
     #[test]
     fn help_fits_a_screen() {
         let help = Cli::command().render_help().to_string();

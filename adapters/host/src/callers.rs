@@ -1,7 +1,7 @@
 //! The connections of callers, and their open requests.
 
-use crate::door::Replies;
 use crate::metrics::Requests;
+use crate::node_sender::Replies;
 use prometheus::Histogram;
 use std::collections::BTreeMap;
 use tenure_core::ids::Tag;

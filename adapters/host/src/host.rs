@@ -1,9 +1,9 @@
 //! The loop that runs the node.
 
 use crate::callers::Connections;
-use crate::door::{Age, FromCaller, FromPeer, Inbox, LogInstant};
 use crate::log::{Keeper, Log};
 use crate::metrics::{Metrics, OfNode, as_gauge};
+use crate::node_sender::{Age, FromCaller, FromPeer, Inbox, LogInstant};
 use crate::peers::Peers;
 use crate::published::Publisher;
 use crate::snapshots::{JobResult, SnapshotJob, SnapshotThread};

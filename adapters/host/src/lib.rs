@@ -15,20 +15,20 @@
 //! ```
 
 mod callers;
-pub mod door;
 pub mod host;
 pub mod log;
 pub mod metrics;
+pub mod node_sender;
 pub mod peers;
 pub mod published;
 mod seldom;
 mod snapshots;
 mod syncer;
 
-pub use door::{Age, Conn, Full, LogInstant, NodeSender, Replies, Stopped};
 pub use host::{Host, HostError, Options, Status, Steps};
 pub use log::{Appended, Group, Keeper, Kept, Log, NoKeeper};
 pub use metrics::Metrics;
+pub use node_sender::{Age, Conn, Full, LogInstant, NodeSender, Replies, Stopped};
 pub use peers::Peers;
 pub use published::{Published, Publisher, publish};
 pub use seldom::Seldom;

@@ -1,7 +1,7 @@
 //! The HTTP API: HTTP/1.1, HTTP/2 and JSON (`docs/HTTP.md`).
 //!
 //! ```text
-//! connection ──> router ──> handlers ──> Ask ──> gateway ──> host's door
+//! connection ──> router ──> handlers ──> Ask ──> gateway ──> NodeSender
 //!                  │  ^        │ ^                  │
 //!             routes  └────────┘ └── replies <──────┘  one batch a round of the host
 //! ```

@@ -1,16 +1,16 @@
 //! TCP connections to peers and native clients.
 //!
-//! - [`founding`][]: founds a cluster, once.
+//! - [`bootstrap`][]: founds a cluster, once.
 //! - [`mesh`][]: keeps one connection between each two servers.
 //! - [`native`][]: serves clients of the native protocol.
 
-pub mod founding;
+pub mod bootstrap;
 mod link;
 pub mod mesh;
 pub mod native;
 mod unidentified;
 
-pub use founding::{FoundingError, found};
+pub use bootstrap::{FoundingError, found};
 pub use mesh::{Contacts, Finder, Memory, Mesh, NoMemory};
 
 #[cfg(test)]

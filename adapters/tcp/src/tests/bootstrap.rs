@@ -1,7 +1,7 @@
 //! Servers that found a cluster together, and other servers at their addresses.
 
 use super::{listen, test};
-use crate::founding::{FoundingError, found};
+use crate::bootstrap::{FoundingError, found};
 use crate::link::{self, First};
 use bytes::BytesMut;
 use std::time::Duration;

@@ -1,0 +1,258 @@
+//! Runs the `tenure` commands of the manual's examples in a shell, with their own addresses.
+
+use std::collections::BTreeSet;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::{Duration, Instant};
+use std::{env, fs};
+use tenure_tests::binary;
+use tenure_tests::network::in_own_network;
+use tenure_tests::process::Process;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+}
+
+/// The code blocks of all pages.
+fn blocks() -> Vec<String> {
+    let docs = fs::read_dir(root().join("docs")).expect("it is there");
+    let mut pages: Vec<PathBuf> = docs.map(|file| file.expect("it is there").path()).collect();
+    pages.retain(|page| page.extension().is_some_and(|kind| kind == "md"));
+    pages.push(root().join("README.md"));
+    let of_page = |page: PathBuf| -> Vec<String> {
+        let text = fs::read_to_string(page).expect("it is text");
+        text.split("```")
+            .skip(1)
+            .step_by(2)
+            .map(str::to_owned)
+            .collect()
+    };
+    pages.into_iter().flat_map(of_page).collect()
+}
+
+/// The only block that contains this text.
+fn block(with: &str) -> String {
+    let mut found = blocks();
+    found.retain(|block| block.contains(with));
+    assert_eq!(found.len(), 1, "one block has {with:?}");
+    found.remove(0)
+}
+
+/// The lines of a block that run `tenure` or set its variables, each with the line after it.
+fn commands(block: &str) -> Vec<(&str, &str)> {
+    let lines = block.lines().zip(block.lines().skip(1).chain([""]));
+    let typed = lines.filter_map(|(line, next)| match block.starts_with("sh\n") {
+        true => Some((line, next)),
+        false => Some((line.split_once("$ ")?.1, next)),
+    });
+    let is_meant = |line: &str| line.starts_with("tenure ") || line.starts_with("export TENURE_");
+    typed.filter(|(line, _)| is_meant(line)).collect()
+}
+
+/// A terminal in an empty folder. Its servers end with it.
+struct Shell {
+    servers: Vec<Process>,
+    folder: tempfile::TempDir,
+    exports: String,
+    /// Examples in the manual, such as a fence or an API key, and what they are in this run.
+    values: Vec<(String, String)>,
+}
+
+impl Shell {
+    fn new() -> Self {
+        let folder = tempfile::tempdir().expect("there is room");
+        let script = folder.path().join("deploy.sh");
+        fs::write(&script, "#!/bin/sh\n").expect("there is room");
+        fs::set_permissions(script, fs::Permissions::from_mode(0o755)).expect("it is there");
+        let mut shell = Self {
+            servers: Vec::new(),
+            folder,
+            exports: String::new(),
+            values: Vec::new(),
+        };
+        shell.set("/var/lib/tenure", "data");
+        shell
+    }
+
+    fn set(&mut self, example: &str, value: &str) {
+        self.values.push((example.to_owned(), value.to_owned()));
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let line = format!("{}{line}", self.exports);
+        let line = self
+            .values
+            .iter()
+            .fold(line, |line, (from, to)| line.replace(from, to));
+        let programs = binary::tenure().parent().expect("it is in a folder");
+        let path = env::var("PATH").expect("it is set");
+        let mut command = Command::new("sh");
+        command.args(["-c", &line]).current_dir(self.folder.path());
+        command.env("PATH", format!("{}:{path}", programs.display()));
+        command
+            .env("HOME", self.folder.path())
+            .env_remove("XDG_CONFIG_HOME");
+        command
+    }
+
+    fn serve(&mut self, line: &str) {
+        let server = Process::start(&mut self.command(&format!("exec {line}")));
+        self.servers.push(server);
+    }
+
+    /// Repeats a command until it ends as the line after it shows, because servers may still be
+    /// starting. Returns its standard output.
+    fn run(&self, line: &str, next: &str) -> String {
+        let until = Instant::now() + PATIENCE;
+        loop {
+            let output = self.command(line).output().expect("there is a shell");
+            let [said, errors] =
+                [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
+            let is_as_shown = match next {
+                "servers" => said.lines().any(|line| line == next), // `doctor` may find a slow disk
+                _ if next.starts_with("tenure: ") => errors.trim_end() == next,
+                _ => output.status.success(),
+            };
+            if is_as_shown {
+                return said.into_owned();
+            }
+            let logs: Vec<String> = self.servers.iter().map(Process::output).collect();
+            let may_pass = output.status.code() != Some(2) && Instant::now() < until;
+            assert!(may_pass, "{line}: {said}{errors}\n{}", logs.join("\n"));
+            std::thread::park_timeout(Duration::from_millis(100));
+        }
+    }
+
+    /// A field of the JSON that a command prints.
+    fn field(&self, line: &str, name: &str) -> String {
+        let json: serde_json::Value =
+            serde_json::from_str(&self.run(line, "")).expect("it is JSON");
+        json[name].to_string().replace('"', "")
+    }
+
+    /// Runs the block that contains this text, and returns it.
+    fn follow(&mut self, with: &str) -> String {
+        let block = block(with);
+        for (line, next) in commands(&block) {
+            if line.starts_with("export ") {
+                self.exports = format!("{line}\n");
+            } else if line.starts_with("tenure serve ") {
+                self.serve(line);
+            } else if line.starts_with("tenure login ") {
+                self.run(&format!("echo tnr_5f0c…_20cd… | {line}"), next);
+            } else {
+                self.follow_command(line, next);
+            }
+        }
+        block
+    }
+
+    /// Runs a command, and does with its output what the manual says.
+    fn follow_command(&mut self, line: &str, next: &str) {
+        if line.contains("--expect 4711") {
+            let change = self.field("tenure config show -o json", "change");
+            self.set("--expect 4711", &format!("--expect {change}"));
+        }
+        let said = self.run(line, next);
+        if line.starts_with("tenure user add ") {
+            self.set("tnr_5f0c…_20cd…", said.trim());
+        }
+        let joins = said
+            .lines()
+            .filter(|line| line.starts_with("tenure serve --join"));
+        for (host, join) in (2..).zip(joins) {
+            let join = join.replace("--data DIR", &format!("--data {host}"));
+            self.serve(&join.replace("HOST:", &format!("10.0.0.{host}:")));
+        }
+    }
+}
+
+#[test]
+fn every_example_with_the_command_line_runs() {
+    in_own_network("manual::every_example_with_the_command_line_runs", || {
+        let addresses =
+            "ip link set lo up && for n in 1 2 3; do ip addr add 10.0.0.$n/24 dev lo; done";
+        Shell::new().run(addresses, "");
+        let mut ran = BTreeSet::from([Shell::new().follow("ci$ tenure login")]);
+        for story in [security, rotation, growing, operating] {
+            ran.extend(story(&mut Shell::new()));
+        }
+        let mut others = blocks();
+        others.retain(|block| !commands(block).is_empty() && !ran.contains(block));
+        assert!(others.is_empty(), "no test runs {others:#?}");
+    });
+}
+
+fn security(shell: &mut Shell) -> Vec<String> {
+    let blocks = [
+        "new cluster, TLS on",
+        "tenure\ntnr_5f0c",
+        "acquire billing/7",
+    ];
+    let mut ran = blocks.map(|with| shell.follow(with)).to_vec();
+    shell.exports.clear();
+    shell.set("--rate 20", "--rate 20 --root data");
+    ran.push(shell.follow("--max-locks 100"));
+    ran
+}
+
+fn rotation(shell: &mut Shell) -> Vec<String> {
+    shell.serve("tenure serve --bootstrap --listen 10.0.0.1:7600 --data data");
+    shell.run("tenure user add ci --allow 'lock deploy/*' --root data", "");
+    vec![shell.follow("token-key --swap")]
+}
+
+/// Both files come from the page's example, as its comments say.
+fn growing(shell: &mut Shell) -> Vec<String> {
+    let example = block("# not on the first server\n").replacen("toml\n", "", 1);
+    let first = example.split("[join]").next().expect("it has a beginning");
+    let first: Vec<&str> = first
+        .lines()
+        .filter(|line| !line.starts_with("token_key"))
+        .collect();
+    let first = first
+        .join("\n")
+        .replace(":761", ":760")
+        .replace("/var/lib/tenure", "data");
+    let second = example.replace("/var/lib/tenure", "second");
+    let second = second
+        .replace("/etc/tenure/token.key", "data/token.key")
+        .replace("/etc/tenure/", "");
+    for (name, text) in [("first.toml", first), ("second.toml", second)] {
+        fs::write(shell.folder.path().join(name), text).expect("there is room");
+    }
+    let ran = shell.follow("--config first.toml");
+    shell.run("tenure member ls | grep 127.0.0.1:7610", "");
+    vec![ran]
+}
+
+fn operating(shell: &mut Shell) -> Vec<String> {
+    shell.serve("tenure serve --dev --servers 3 --data three");
+    let fence = shell.field("tenure acquire cart/7 --ttl 10m -o json", "fence");
+    shell.set("1873497444986140", &fence);
+    let fence = shell.field("tenure acquire backup/db --ttl none -o json", "fence");
+    shell.set("1873497444986126", &fence);
+    let session = shell.field(
+        "curl -sf -X POST 'http://127.0.0.1:7600/v1/sessions?ttl=10m'",
+        "session",
+    );
+    shell.set("0000000000000001000000000000a3f0", &session);
+    let blocks = [
+        "$ tenure doctor",
+        "$ tenure top",
+        "$ tenure show backup/db",
+        "$ tenure revoke",
+        "$ tenure force-unlock",
+        "$ tenure kill",
+        "--and shared:queue/in",
+        "$ tenure member drain 2",
+        "$ tenure config show",
+    ];
+    let mut ran = blocks.map(|with| shell.follow(with)).to_vec();
+    shell.serve("tenure serve --dev --servers 3 --data moved --port 7650");
+    ran.push(shell.follow("$ tenure member set 1"));
+    ran
+}
