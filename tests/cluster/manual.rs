@@ -33,10 +33,10 @@ fn blocks() -> Vec<String> {
     pages.into_iter().flat_map(of_page).collect()
 }
 
-/// The only block that contains this text.
+/// The only block that contains this text. Its opening fence counts.
 fn block(with: &str) -> String {
     let mut found = blocks();
-    found.retain(|block| block.contains(with));
+    found.retain(|block| format!("```{block}").contains(with));
     assert_eq!(found.len(), 1, "one block has {with:?}");
     found.remove(0)
 }
@@ -157,6 +157,10 @@ impl Shell {
             self.set("--expect 4711", &format!("--expect {change}"));
         }
         let said = self.run(line, next);
+        if line.starts_with("tenure token-key --swap ") {
+            let wait = "tenure doctor --root data | grep 'give users with old API keys new ones'";
+            self.run(wait, "");
+        }
         if line.starts_with("tenure user add ") {
             self.set("tnr_5f0c…_20cd…", said.trim());
         }
@@ -194,8 +198,8 @@ fn security(shell: &mut Shell) -> Vec<String> {
     ];
     let mut ran = blocks.map(|with| shell.follow(with)).to_vec();
     shell.exports.clear();
-    shell.set("--rate 20", "--rate 20 --root data");
-    ran.push(shell.follow("--max-locks 100"));
+    shell.set("--max-locks 100", "--max-locks 100 --root data");
+    ran.extend(["$ tenure user allow ci", "allow 'dfs+*'"].map(|with| shell.follow(with)));
     ran
 }
 
@@ -248,6 +252,7 @@ fn operating(shell: &mut Shell) -> Vec<String> {
         "$ tenure force-unlock",
         "$ tenure kill",
         "--and shared:queue/in",
+        "```\n$ tenure lock deploy/prod",
         "$ tenure member drain 2",
         "$ tenure config show",
     ];
