@@ -1,7 +1,7 @@
 //! The loop that runs the node.
 
 use crate::callers::Connections;
-use crate::log::{Keeper, Log};
+use crate::log::Log;
 use crate::metrics::{Metrics, OfNode, as_gauge};
 use crate::node_sender::{Age, FromCaller, FromPeer, Inbox, LogInstant};
 use crate::peers::Peers;
@@ -112,14 +112,12 @@ pub struct Options {
     pub metrics: Metrics,
 }
 
-type TruncationOf<L> = <<L as Log>::Keeper as Keeper>::Truncation;
-
 /// Runs a node, with its log, its peers and its callers.
 pub struct Host<N, L: Log, P> {
     me: NodeId,
     node: N,
     /// Stands before `log`, so that its thread has ended when the data directory is released.
-    snapshots: SnapshotThread<TruncationOf<L>>,
+    snapshots: SnapshotThread<L::Truncation>,
     log: L,
     peers: P,
     inbox: Inbox,
@@ -149,7 +147,7 @@ pub struct Host<N, L: Log, P> {
     /// The truncation that follows.
     truncate: Option<(Slot, SnapshotId)>,
     /// An event of the snapshot thread that ended a wait.
-    event: Option<JobResult<TruncationOf<L>>>,
+    event: Option<JobResult<L::Truncation>>,
     /// The space on the disk, as last reported to the node.
     space: Space,
     /// Wakes the loop at the earliest of its deadlines.

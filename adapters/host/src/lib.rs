@@ -26,7 +26,7 @@ mod snapshots;
 mod syncer;
 
 pub use host::{Host, HostError, Options, Status, Steps};
-pub use log::{Appended, Group, Keeper, Kept, Log, NoKeeper};
+pub use log::{Appended, Group, Keeper, Kept, Log};
 pub use metrics::Metrics;
 pub use node_sender::{Age, Conn, Full, LogInstant, NodeSender, Replies, Stopped};
 pub use peers::Peers;

@@ -18,8 +18,8 @@ use tenure_core::replica::record::Record;
 pub trait Log: Send + 'static {
     /// A closed group, which is to be synced.
     type Group: Group;
-    /// Keeps the snapshots. [`NoKeeper`] if there are none.
-    type Keeper: Keeper;
+    /// A truncation of the log, which passes from the log to its keeper and back.
+    type Truncation: Send + 'static;
 
     /// Adds a record to the open group. `number` is one more than the last. The result is
     /// `Appended::GroupFull` if the group must be sealed and synced first; an empty group has room
@@ -41,8 +41,8 @@ pub trait Log: Send + 'static {
         Ok(Space::Enough)
     }
 
-    /// The keeper of the snapshots, for a thread of its own. Called once.
-    fn keeper(&mut self) -> Option<Self::Keeper> {
+    /// The keeper of the snapshots, for a thread of its own. `None` if there are none. Called once.
+    fn keeper(&mut self) -> Option<Box<dyn Keeper<Self::Truncation>>> {
         None
     }
 
@@ -57,13 +57,13 @@ pub trait Log: Send + 'static {
         &mut self,
         upto: Slot,
         snapshot: SnapshotId,
-    ) -> io::Result<Option<<Self::Keeper as Keeper>::Truncation>> {
+    ) -> io::Result<Option<Self::Truncation>> {
         let _ = (upto, snapshot);
         Ok(None)
     }
 
     /// Takes back a truncation that the keeper has run.
-    fn end_truncate(&mut self, truncation: <Self::Keeper as Keeper>::Truncation) {
+    fn end_truncate(&mut self, truncation: Self::Truncation) {
         drop(truncation);
     }
 
@@ -105,10 +105,7 @@ pub trait Log: Send + 'static {
 /// Keeps snapshots, and removes the part of the log that they replace. Its calls may take long.
 ///
 /// Any error but that of [`Keeper::load`] stops the server.
-pub trait Keeper: Send + 'static {
-    /// A truncation of the log.
-    type Truncation: Send + 'static;
-
+pub trait Keeper<Truncation>: Send {
     /// Adds a chunk to the snapshot that is being written. The chunk with index 0 begins a new
     /// snapshot and drops an unfinished one.
     ///
@@ -151,7 +148,7 @@ pub trait Keeper: Send + 'static {
     /// # Errors
     ///
     /// The disk failed.
-    fn truncate(&mut self, truncation: &mut Self::Truncation) -> io::Result<()>;
+    fn truncate(&mut self, truncation: &mut Truncation) -> io::Result<()>;
 
     /// Removes the files of truncated parts of the log.
     ///
@@ -173,42 +170,6 @@ pub enum Kept {
     Bad(String),
     /// The snapshot was not kept, for this reason.
     GivenUp(String),
-}
-
-/// The keeper of a log without snapshots. It has no values.
-#[derive(Clone, Copy, Debug)]
-pub enum NoKeeper {}
-
-impl Keeper for NoKeeper {
-    type Truncation = Self;
-
-    fn chunk(&mut self, _: Slot, _: u32, _: &Bytes) -> io::Result<()> {
-        match *self {}
-    }
-
-    fn receive(&mut self, _: Received) {
-        match *self {}
-    }
-
-    fn give_up(&mut self) -> io::Result<()> {
-        match *self {}
-    }
-
-    fn done(&mut self, _: SnapshotId, _: u32, _: &[SnapshotId]) -> io::Result<Kept> {
-        match *self {}
-    }
-
-    fn load(&mut self, _: SnapshotId, _: u32) -> io::Result<Option<Bytes>> {
-        match *self {}
-    }
-
-    fn truncate(&mut self, _: &mut Self) -> io::Result<()> {
-        match *self {}
-    }
-
-    fn tidy(&mut self) -> io::Result<()> {
-        match *self {}
-    }
 }
 
 /// The result of [`Log::append`].

@@ -80,7 +80,7 @@ impl<T: Send + 'static> SnapshotThread<T> {
     }
 
     /// Starts the thread, if the log keeps snapshots.
-    pub(crate) fn start<K: Keeper<Truncation = T>>(&mut self, keeper: Option<K>) -> io::Result<()> {
+    pub(crate) fn start(&mut self, keeper: Option<Box<dyn Keeper<T>>>) -> io::Result<()> {
         let Some(mut keeper) = keeper else {
             return Ok(());
         };
@@ -89,7 +89,7 @@ impl<T: Send + 'static> SnapshotThread<T> {
         let stop = Arc::clone(&self.stopping);
         let work = move || {
             for job in jobs {
-                let event = run(&mut keeper, job);
+                let event = run(&mut *keeper, job);
                 let failed = matches!(event, JobResult::Failed(..));
                 // The receiver is gone when the server stops.
                 if tell.blocking_send(event).is_err() || failed || stop.load(Ordering::Relaxed) {
@@ -168,7 +168,7 @@ impl<T> Drop for SnapshotThread<T> {
     }
 }
 
-fn run<K: Keeper>(keeper: &mut K, job: SnapshotJob<K::Truncation>) -> JobResult<K::Truncation> {
+fn run<T>(keeper: &mut dyn Keeper<T>, job: SnapshotJob<T>) -> JobResult<T> {
     let (doing, event) = match job {
         SnapshotJob::Chunk(slot, index, bytes, received) => {
             if let Some(received) = received {

@@ -5,8 +5,8 @@ mod keeping;
 mod leaving;
 
 use crate::{
-    Appended, Conn, Group, Host, HostError, Log, Metrics, NoKeeper, NodeSender, Options, Peers,
-    Replies, Steps, SyncMode,
+    Appended, Conn, Group, Host, HostError, Log, Metrics, NodeSender, Options, Peers, Replies,
+    Steps, SyncMode,
 };
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -175,7 +175,7 @@ pub(crate) struct Written {
 
 impl Log for Disk {
     type Group = Written;
-    type Keeper = NoKeeper;
+    type Truncation = ();
 
     fn append(&mut self, number: RecordNo, _: &Record) -> io::Result<Appended> {
         if self.open == self.open_max {

@@ -17,23 +17,18 @@ use tenure_host::{Appended, Group, Keeper, Kept, Log};
 /// The log in a data directory. It also has the snapshots until the host takes those.
 pub(crate) struct FileLog {
     disk: Disk,
-    keeper: Option<FileKeeper>,
+    snapshots: Option<tenure_disk::Keeper>,
 }
 
 impl FileLog {
     pub(crate) const fn new(disk: Disk, keeper: tenure_disk::Keeper) -> Self {
-        Self {
-            disk,
-            keeper: Some(FileKeeper {
-                files: keeper,
-                restoring: None,
-            }),
-        }
+        let snapshots = Some(keeper);
+        Self { disk, snapshots }
     }
 }
 
 /// The snapshots in a data directory.
-pub(crate) struct FileKeeper {
+struct FileKeeper {
     files: tenure_disk::Keeper,
     /// Restores a peer's snapshot while it is written.
     restoring: Option<Restore>,
@@ -44,7 +39,7 @@ pub(crate) struct FileGroup(Sealed);
 
 impl Log for FileLog {
     type Group = FileGroup;
-    type Keeper = FileKeeper;
+    type Truncation = Truncation;
 
     fn append(&mut self, number: RecordNo, record: &Record) -> io::Result<Appended> {
         match self.disk.append(number, record) {
@@ -59,8 +54,10 @@ impl Log for FileLog {
         Ok(self.disk.space()?)
     }
 
-    fn keeper(&mut self) -> Option<FileKeeper> {
-        self.keeper.take()
+    fn keeper(&mut self) -> Option<Box<dyn Keeper<Truncation>>> {
+        let files = self.snapshots.take()?;
+        let restoring = None;
+        Some(Box::new(FileKeeper { files, restoring }))
     }
 
     fn begin_truncate(
@@ -92,9 +89,7 @@ impl Log for FileLog {
     }
 }
 
-impl Keeper for FileKeeper {
-    type Truncation = Truncation;
-
+impl Keeper<Truncation> for FileKeeper {
     fn chunk(&mut self, slot: Slot, index: u32, bytes: &Bytes) -> io::Result<()> {
         if index == 0 && self.restoring.as_ref().is_some_and(Restore::has_begun) {
             self.restoring = None; // the snapshot was abandoned

@@ -71,9 +71,7 @@ impl Drop for Slow {
     }
 }
 
-impl Keeper for Slow {
-    type Truncation = Slot;
-
+impl Keeper<Slot> for Slow {
     fn chunk(&mut self, _: Slot, index: u32, _: &Bytes) -> io::Result<()> {
         self.wait(&format!("chunk {index}")).map(drop)
     }
@@ -105,14 +103,14 @@ impl Keeper for Slow {
 
 impl Log for Disk {
     type Group = Written;
-    type Keeper = Slow;
+    type Truncation = Slot;
 
     fn append(&mut self, _: RecordNo, _: &Record) -> io::Result<Appended> {
         Ok(Appended::Yes)
     }
 
-    fn keeper(&mut self) -> Option<Slow> {
-        self.keeper.take()
+    fn keeper(&mut self) -> Option<Box<dyn Keeper<Slot>>> {
+        Some(Box::new(self.keeper.take()?))
     }
 
     fn begin_truncate(&mut self, upto: Slot, _: SnapshotId) -> io::Result<Option<Slot>> {

@@ -31,7 +31,7 @@ use tenure_core::replica::message::Message;
 use tenure_core::replica::record::{Record, Recovered};
 use tenure_core::time::HostTime;
 use tenure_host::{
-    Appended, Group, Host, Log, NoKeeper, NodeSender, Options, Peers, Steps, SyncMode, publish,
+    Appended, Group, Host, Log, NodeSender, Options, Peers, Steps, SyncMode, publish,
 };
 use tenure_rt::net::Dialer;
 use tenure_rt::tls::Given;
@@ -46,7 +46,7 @@ struct Nothing;
 
 impl Log for Memory {
     type Group = Nothing;
-    type Keeper = NoKeeper;
+    type Truncation = ();
 
     fn append(&mut self, _: RecordNo, record: &Record) -> io::Result<Appended> {
         match record.clone() {
