@@ -115,7 +115,7 @@ async fn found_together(
     };
     // Store this before the data directory belongs to a cluster, because it decides later which
     // servers may connect.
-    members_file::PeersFile(dir.clone()).keep(&founders.others(config.me()))?;
+    members_file::save_peers(dir, &founders.others(config.me()))?;
     drop(lock);
     Ok(incarnation)
 }

@@ -22,7 +22,6 @@ use tenure_core::config::{ConfigRelation, Shared};
 use tenure_core::hash::hash64;
 use tenure_core::ids::{Incarnation, NodeId};
 use tenure_host::Published;
-use tenure_tcp::Memory;
 
 const NAME: &str = "members";
 const UNFINISHED: &str = "members.new";
@@ -68,18 +67,14 @@ pub(crate) fn load_peers(dir: &Path) -> io::Result<BTreeMap<NodeId, Incarnation>
     Ok(rest.chunks(16).map(pair).collect())
 }
 
-/// The file with the admitted peers, in this data directory.
-pub(crate) struct PeersFile(pub(crate) PathBuf);
-
-impl Memory for PeersFile {
-    fn keep(&mut self, incarnations: &BTreeMap<NodeId, Incarnation>) -> io::Result<()> {
-        let mut rest = Vec::new();
-        for (node, incarnation) in incarnations {
-            rest.put_u64_le(node.get());
-            rest.put_u64_le(incarnation.get());
-        }
-        files::replace(&self.0, PEERS, &with_checksum(&rest))
+/// Stores the data directories of the admitted peers, durably.
+pub(crate) fn save_peers(dir: &Path, peers: &BTreeMap<NodeId, Incarnation>) -> io::Result<()> {
+    let mut rest = Vec::new();
+    for (node, incarnation) in peers {
+        rest.put_u64_le(node.get());
+        rest.put_u64_le(incarnation.get());
     }
+    files::replace(dir, PEERS, &with_checksum(&rest))
 }
 
 fn with_checksum(rest: &[u8]) -> Vec<u8> {
@@ -111,12 +106,11 @@ pub(crate) fn keep(dir: PathBuf, mut published: Published) -> impl Future<Output
 
 #[cfg(test)]
 mod tests {
-    use super::{NAME, PEERS, PeersFile, load, load_peers, save};
+    use super::{NAME, PEERS, load, load_peers, save, save_peers};
     use std::collections::BTreeMap;
     use tenure_core::config::{Change, Member, Policy, Shared};
     use tenure_core::ids::{ClusterId, Incarnation, NodeId, Slot};
     use tenure_core::time::ClusterTime;
-    use tenure_tcp::Memory as _;
 
     fn genesis(cluster: u8) -> Shared {
         let member = Member {
@@ -166,8 +160,7 @@ mod tests {
         assert!(load_peers(dir).expect("nobody was").is_empty());
         let pair = |node, incarnation| (NodeId::new(node), Incarnation::new(incarnation));
         let known = BTreeMap::from([pair(2, 20), pair(3, u64::MAX)]);
-        let mut file = PeersFile(dir.to_owned());
-        file.keep(&known).expect("there is room");
+        save_peers(dir, &known).expect("there is room");
         assert_eq!(load_peers(dir).expect("it is whole"), known);
         let whole = std::fs::read(dir.join(PEERS)).expect("it is there");
         for len in 0..whole.len() {

@@ -79,11 +79,12 @@ impl Server {
         let contacts = contacts(settings, newest.as_ref());
         let handshake = handshake(settings, &disk, config, recovered.boot)?;
         let (publisher, published) = tenure_host::publish(config.clone());
+        let data = settings.data.clone();
         let mesh = Mesh::start(
             (contacts, security.dialer()),
             published.clone(),
             handshake,
-            members_file::PeersFile(settings.data.clone()),
+            Box::new(move |peers| members_file::save_peers(&data, peers)),
             listening.peers,
             sender.clone(),
         );

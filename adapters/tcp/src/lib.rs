@@ -11,7 +11,7 @@ pub mod native;
 mod unidentified;
 
 pub use bootstrap::{FoundingError, found};
-pub use mesh::{Contacts, Finder, Memory, Mesh, NoMemory};
+pub use mesh::{Contacts, Finder, Mesh, StorePeers};
 
 #[cfg(test)]
 mod tests;

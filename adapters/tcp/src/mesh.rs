@@ -62,31 +62,14 @@ struct MeshState {
     published: Published,
 }
 
-/// Stores which data directory each member has. After a restart a server needs this to refuse a
-/// member with another data directory, which has forgotten its promises.
-pub trait Memory: Send + 'static {
-    /// Stores the data directory of each member. This is durable when the function returns.
-    ///
-    /// # Errors
-    ///
-    /// The disk cannot store it.
-    fn keep(&mut self, incarnations: &BTreeMap<NodeId, Incarnation>) -> io::Result<()>;
-}
-
-/// Stores nothing.
-#[derive(Clone, Copy, Debug)]
-pub struct NoMemory;
-
-impl Memory for NoMemory {
-    fn keep(&mut self, _: &BTreeMap<NodeId, Incarnation>) -> io::Result<()> {
-        Ok(())
-    }
-}
+/// Stores which data directory each member has, durably, or fails. After a restart a server needs
+/// this to refuse a member with another data directory, which has forgotten its promises.
+pub type StorePeers = Box<dyn FnMut(&BTreeMap<NodeId, Incarnation>) -> io::Result<()> + Send>;
 
 /// Decides which peers may connect.
 struct Admission {
     handshake: PeerHandshake,
-    memory: Box<dyn Memory>,
+    store: StorePeers,
     /// What was stored last.
     kept: BTreeMap<NodeId, Incarnation>,
 }
@@ -101,7 +84,7 @@ impl Admission {
         let incarnation = known.get(&hello.node);
         let is_new = incarnation.is_some() && incarnation != self.kept.get(&hello.node);
         if admitted.is_ok() && is_new {
-            self.memory.keep(&known).inspect_err(|error| {
+            (self.store)(&known).inspect_err(|error| {
                 tracing::error!(%error, "server {} can't connect yet: its data directory can't be recorded", hello.node);
             })?;
             self.kept = known;
@@ -132,13 +115,13 @@ struct Met {
 
 impl Mesh {
     /// Accepts connections at `listener`, connects to the members, and passes their messages to
-    /// `sender`. `contacts` has additional addresses of members, and `memory` stores their data
+    /// `sender`. `contacts` has additional addresses of members, and `store` records their data
     /// directories.
     pub fn start(
         (contacts, dialer): (Contacts, Dialer),
         published: Published,
         handshake: PeerHandshake,
-        memory: impl Memory,
+        store: StorePeers,
         listener: Listener,
         sender: NodeSender,
     ) -> Self {
@@ -147,7 +130,7 @@ impl Mesh {
             admission: Mutex::new(Admission {
                 kept: handshake.incarnations(),
                 handshake,
-                memory: Box::new(memory),
+                store,
             }),
             links: Mutex::default(),
             dialed: Mutex::default(),

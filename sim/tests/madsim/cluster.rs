@@ -20,7 +20,7 @@ use tenure_rt::net::{Dialer, Listener, OnLoopback, resolve};
 use tenure_rt::sync::watch;
 use tenure_rt::tls::{Acceptor, Authorities, Connector, Given, Identity, Port};
 use tenure_rt::{clock, spawn};
-use tenure_tcp::{Contacts, Mesh, NoMemory, native};
+use tenure_tcp::{Contacts, Mesh, native};
 
 const CLUSTER: ClusterId = ClusterId([7; 16]);
 const TOKEN_KEY: [u8; 32] = [9; 32];
@@ -163,7 +163,7 @@ async fn serve(me: NodeId, statuses: Statuses) {
         (Contacts::default(), tls.dialer()),
         published.clone(),
         handshake,
-        NoMemory,
+        Box::new(|_| Ok(())),
         for_peers,
         sender.clone(),
     );

@@ -1,7 +1,7 @@
 //! Connections between servers, and servers that must not connect.
 
 use super::{NoLog, listen, says, test};
-use crate::{Contacts, Memory, Mesh, NoMemory};
+use crate::{Contacts, Mesh, StorePeers};
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
@@ -107,30 +107,25 @@ fn config(me: u64, cluster: u8, addresses: &[String]) -> Config {
 }
 
 fn start(config: &Config, listener: Listener, incarnation: u64) -> Server {
-    start_with(config, listener, incarnation, NoMemory)
+    start_with(config, listener, incarnation, Box::new(|_| Ok(())))
 }
 
-fn start_with(
-    config: &Config,
-    listener: Listener,
-    incarnation: u64,
-    memory: impl Memory,
-) -> Server {
-    start_by(Dialer::PLAIN, config, listener, (incarnation, memory))
+fn start_with(config: &Config, listener: Listener, incarnation: u64, store: StorePeers) -> Server {
+    start_by(Dialer::PLAIN, config, listener, (incarnation, store))
 }
 
 fn start_by(
     dialer: Dialer,
     config: &Config,
     listener: Listener,
-    (incarnation, memory): (u64, impl Memory),
+    (incarnation, store): (u64, StorePeers),
 ) -> Server {
     let (sender, inbox) = NodeSender::new();
     let handshake = PeerHandshake::new(config.clone(), Incarnation::new(incarnation), Boot::new(1));
     let (publisher, published) = publish(config.clone());
     let contacts = Contacts::default();
     let at = (contacts, dialer);
-    let mesh = Mesh::start(at, published, handshake, memory, listener, sender.clone());
+    let mesh = Mesh::start(at, published, handshake, store, listener, sender.clone());
     let heard = Arc::<Mutex<Vec<String>>>::default();
     let options = Options {
         me: config.me(),
@@ -475,17 +470,15 @@ struct Page {
     kept: Option<BTreeMap<NodeId, Incarnation>>,
 }
 
-struct Paper(Arc<Mutex<Page>>);
-
-impl Memory for Paper {
-    fn keep(&mut self, incarnations: &BTreeMap<NodeId, Incarnation>) -> io::Result<()> {
-        let mut page = self.0.lock().expect("no test panics in it");
+fn store_on(page: Arc<Mutex<Page>>) -> StorePeers {
+    Box::new(move |incarnations| {
+        let mut page = page.lock().expect("no test panics in it");
         page.asked += 1;
         let room = page.kept.as_mut();
         let room = room.ok_or_else(|| io::Error::other("the disk is full"))?;
         room.clone_from(incarnations);
         Ok(())
-    }
+    })
 }
 
 #[test]
@@ -496,7 +489,7 @@ fn nobody_is_let_in_who_is_not_remembered_first() {
         let all = config(1, 1, &[address_1, address_2]);
         let page = Arc::<Mutex<Page>>::default();
         let look = || page.lock().expect("no test panics in it");
-        let one = start_with(&all, listener_1, 101, Paper(Arc::clone(&page)));
+        let one = start_with(&all, listener_1, 101, store_on(Arc::clone(&page)));
         let two = start(&changed(&all, 2, &[]), listener_2, 102);
         while look().asked < 3 {
             clock::sleep(Duration::from_millis(1)).await;
@@ -527,7 +520,7 @@ fn a_full_disk_keeps_out_nobody_that_is_known() {
         let page = Arc::<Mutex<Page>>::default();
         let look = || page.lock().expect("no test panics in it");
         look().kept = Some(BTreeMap::new());
-        let one = start_with(&seen_by(1), next(), 101, Paper(Arc::clone(&page)));
+        let one = start_with(&seen_by(1), next(), 101, store_on(Arc::clone(&page)));
         let two = start(&seen_by(2), next(), 102);
         let three = start(&seen_by(3), next(), 103);
         one.wait_for("2 up", 1).await;

@@ -1,7 +1,6 @@
 //! The token key changes while servers are connected.
 
 use super::{Server, config, start_by};
-use crate::NoMemory;
 use crate::tests::{listen, test};
 use tenure_core::config::Config;
 use tenure_core::node::{Second, Secrets};
@@ -14,7 +13,12 @@ fn start(authorities: &Authorities, config: &Config, listener: Listener) -> Serv
     let dialer = Dialer::with(Connector::within(&me), OnLoopback::Tls);
     let listener = listener.with_tls(Some(acceptor));
     let incarnation = 100 + config.me().get();
-    start_by(dialer, config, listener, (incarnation, NoMemory))
+    start_by(
+        dialer,
+        config,
+        listener,
+        (incarnation, Box::new(|_| Ok(()))),
+    )
 }
 
 /// A removed server must not stay connected with the old key. A server that has the new key connects
