@@ -77,15 +77,8 @@ pub enum Problem {
         found: u8,
     },
     /// A field has a wrong value.
-    #[error("{what} is {found}, but should be {expected}")]
-    Field {
-        /// The name of the field.
-        what: &'static str,
-        /// The value that the field must have.
-        expected: u64,
-        /// The value that was read.
-        found: u64,
-    },
+    #[error(transparent)]
+    Field(#[from] WrongField),
     /// A seal does not match its group.
     #[error("the seal does not match its group: {0}")]
     Seal(&'static str),
@@ -125,14 +118,19 @@ pub enum Problem {
     },
 }
 
+/// A field of a log or a snapshot has a wrong value.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
+#[error("{what} is {found}, but should be {expected}")]
+pub struct WrongField {
+    pub(super) what: &'static str,
+    pub(super) expected: u64,
+    pub(super) found: u64,
+}
+
 /// Checks that the field `what` has the value that it must have.
-pub(super) const fn check_field(
-    what: &'static str,
-    expected: u64,
-    found: u64,
-) -> Result<(), Problem> {
+pub(super) fn check_field(what: &'static str, expected: u64, found: u64) -> Result<(), WrongField> {
     if expected != found {
-        return Err(Problem::Field {
+        return Err(WrongField {
             what,
             expected,
             found,

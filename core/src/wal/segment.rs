@@ -95,7 +95,7 @@ impl SegmentHeader {
         check("the first lsn", |of| of.first.get())?;
         check("the end of the log before", |of| of.before.lsn.get())?;
         check("the chain of the log before", |of| of.before.chain.into())?;
-        check("the number of groups before", |of| of.groups)
+        Ok(check("the number of groups before", |of| of.groups)?)
     }
 
     /// The position at which the log continues with this segment after earlier ones were removed,

@@ -14,6 +14,7 @@
 //! the hash, and restoring a machine from the file compares it.
 
 use super::bytes::{crc_over, part, u32_of, u64_of, usize_of};
+use super::damage::{WrongField, check_field};
 use crate::ids::{ClusterId, Slot, SnapshotId};
 use alloc::vec::Vec;
 use bytes::{Buf, BufMut};
@@ -76,15 +77,8 @@ pub enum SnapshotProblem {
         found: ClusterId,
     },
     /// A field has a wrong value.
-    #[error("{what} is {found}, but should be {expected}")]
-    Field {
-        /// The name of the field.
-        what: &'static str,
-        /// The value that the field must have.
-        expected: u64,
-        /// The value that was read.
-        found: u64,
-    },
+    #[error(transparent)]
+    Field(#[from] WrongField),
     /// A piece is neither a chunk nor the end.
     #[error("a piece of kind {found:08x} does not exist")]
     Piece {
@@ -140,7 +134,8 @@ impl Contents {
             problem,
         };
         let head = PieceHeader::decode(bytes).map_err(damage)?;
-        head.expect("the chunk's number", index).map_err(damage)?;
+        head.check_number("the chunk's number", index)
+            .map_err(damage)?;
         let payload = bytes.get(PIECE_HEAD_BYTES..).unwrap_or_default();
         head.check(self.seed, payload).map_err(damage)?;
         Ok(payload)
@@ -195,8 +190,8 @@ impl PieceHeader {
         })
     }
 
-    fn expect(self, what: &'static str, expected: u32) -> Result<(), SnapshotProblem> {
-        check_field(what, expected.into(), self.number.into())
+    fn check_number(self, what: &'static str, expected: u32) -> Result<(), SnapshotProblem> {
+        Ok(check_field(what, expected.into(), self.number.into())?)
     }
 
     fn check(self, seed: u32, payload: &[u8]) -> Result<(), SnapshotProblem> {
@@ -327,22 +322,12 @@ pub fn chunks_at_end(
 fn end_is(id: SnapshotId, file_bytes: u64, mut payload: &[u8]) -> Result<(), SnapshotProblem> {
     check_end_bytes(u64_of(payload.len()))?;
     check_field("the hash", id.hash, payload.get_u64_le())?;
-    check_field("the length of the file", file_bytes, payload.get_u64_le())
+    let found = payload.get_u64_le();
+    Ok(check_field("the length of the file", file_bytes, found)?)
 }
 
-fn check_end_bytes(found: u64) -> Result<(), SnapshotProblem> {
+fn check_end_bytes(found: u64) -> Result<(), WrongField> {
     check_field("the length of the end", u64_of(DONE_BYTES), found)
-}
-
-const fn check_field(what: &'static str, expected: u64, found: u64) -> Result<(), SnapshotProblem> {
-    if expected != found {
-        return Err(SnapshotProblem::Field {
-            what,
-            expected,
-            found,
-        });
-    }
-    Ok(())
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -394,11 +379,11 @@ impl Reader {
             ReadPhase::Head => PIECE_HEAD_BYTES,
             ReadPhase::Payload(head) => usize_of(head.len),
             ReadPhase::End => {
-                return Err(self.damage(SnapshotProblem::Field {
+                return Err(self.damage(SnapshotProblem::Field(WrongField {
                     what: "the length of the file",
                     expected: self.at,
                     found: self.file_bytes,
-                }));
+                })));
             }
         };
         let most = room.min(u64_of(CHUNK_BYTES_MAX));
@@ -483,11 +468,11 @@ impl Reader {
         }
         let slot = body.get_u64_le();
         if slot != self.id.slot.get() || slot >= SLOTS_BELOW {
-            return Err(SnapshotProblem::Field {
+            return Err(SnapshotProblem::Field(WrongField {
                 what: "the slot",
                 expected: self.id.slot.get(),
                 found: slot,
-            });
+            }));
         }
         self.seed = found;
         self.state = ReadPhase::Head;
@@ -497,9 +482,9 @@ impl Reader {
     fn head(&mut self, head: PieceHeader) -> Result<(), SnapshotProblem> {
         let next = u32_of(self.places.len());
         match head.kind {
-            CHUNK => head.expect("the chunk's number", next)?,
+            CHUNK => head.check_number("the chunk's number", next)?,
             DONE => {
-                head.expect("the number of chunks", next)?;
+                head.check_number("the number of chunks", next)?;
                 check_end_bytes(head.len.into())?;
             }
             found => return Err(SnapshotProblem::Piece { found }),

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::wal::bytes::is_zero;
+use crate::wal::damage::WrongField;
 use crate::wal::testing::{hex, identity};
 
 fn golden() -> SegmentHeader {
@@ -57,11 +58,11 @@ fn a_header_is_compared_field_by_field() {
         groups: 6,
         ..golden()
     };
-    let problem = Problem::Field {
+    let problem = Problem::Field(WrongField {
         what: "the number of groups before",
         expected: 5,
         found: 6,
-    };
+    });
     assert_eq!(other.compare(&golden()), Err(problem));
     assert_eq!(golden().compare(&golden()), Ok(()));
 }

@@ -95,11 +95,11 @@ fn a_file_that_is_too_short_or_too_long_is_refused() {
     let mut longer = file.clone();
     longer.push(0);
     let damage = read(id(9, 77), &longer).unwrap_err();
-    let expected = SnapshotProblem::Field {
+    let expected = SnapshotProblem::Field(WrongField {
         what: "the length of the file",
         expected: file.len() as u64,
         found: longer.len() as u64,
-    };
+    });
     assert_eq!(
         (damage.offset, damage.problem),
         (file.len() as u64, expected)
@@ -110,10 +110,12 @@ fn a_file_that_is_too_short_or_too_long_is_refused() {
 fn another_snapshots_file_is_refused_by_name() {
     let (file, contents) = file(9, 77, &[b"one"]);
     let problem = |id| read(id, &file).unwrap_err().problem;
-    let field = |what, expected, found| SnapshotProblem::Field {
-        what,
-        expected,
-        found,
+    let field = |what, expected, found| {
+        SnapshotProblem::Field(WrongField {
+            what,
+            expected,
+            found,
+        })
     };
     assert_eq!(problem(id(8, 77)), field("the slot", 8, 9));
     assert_eq!(problem(id(9, 78)), field("the hash", 78, 77));
@@ -146,11 +148,11 @@ fn chunks_in_another_order_are_refused() {
     let (one, two) = (first.offset as usize, second.offset as usize);
     swapped[one..two].copy_from_slice(&file[two..two + second.bytes]);
     let damage = read(id(9, 77), &swapped).unwrap_err();
-    let problem = SnapshotProblem::Field {
+    let problem = SnapshotProblem::Field(WrongField {
         what: "the chunk's number",
         expected: 0,
         found: 1,
-    };
+    });
     assert_eq!((damage.offset, damage.problem), (first.offset, problem));
 }
 
