@@ -11,8 +11,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use tenure_core::values::{Address, bare};
-use tenure_rt::net::{Dialer, OnLoopback};
-use tenure_rt::tls::{AuthorityId, Connector};
+use tenure_rt::net::Dialer;
 use tenure_server::ask::{Ask, ask_at, text_at};
 
 /// The message for a text that does not have the form of an API key.
@@ -64,13 +63,6 @@ pub(crate) fn cluster_of(api_key: &str) -> Option<&str> {
     Some(authority)
 }
 
-/// A dialer for the cluster with this certificate authority. Also returns the identifier.
-pub(crate) fn dialer_to(authority: &str) -> Option<(String, Dialer)> {
-    let id: AuthorityId = authority.parse().ok()?;
-    let dialer = Dialer::with(Connector::new(id, None), OnLoopback::Either);
-    Some((authority.to_owned(), dialer))
-}
-
 /// Checks an API key at a server, and saves the key and the addresses of the servers.
 pub(crate) async fn login(login: &LogIn) -> Result<(), Exit> {
     let at = login.at.to_string();
@@ -79,8 +71,8 @@ pub(crate) async fn login(login: &LogIn) -> Result<(), Exit> {
         Exit::config(what)
     })?;
     let api_key = ask_for_key()?;
-    let known = cluster_of(&api_key).and_then(dialer_to);
-    let (_, dialer) = known.ok_or_else(|| Exit::usage(NO_API_KEY))?;
+    let dialer = cluster_of(&api_key).and_then(Dialer::trusting);
+    let dialer = dialer.ok_or_else(|| Exit::usage(NO_API_KEY))?;
     let ask = |path| Ask {
         api_key: Some(&api_key),
         ..Ask::get(path)

@@ -10,7 +10,6 @@ use tenure_client::{Options, api_key_in};
 use tenure_core::values::{Address, bare};
 use tenure_rt::net::Dialer;
 use tenure_server::RootAccess;
-use tenure_server::settings::is_loopback;
 
 /// The variable with the API key, or with `@` and the name of a file that contains it.
 const API_KEY: &str = "TENURE_API_KEY";
@@ -47,10 +46,11 @@ pub(crate) fn begin(root: Option<&Path>, said: &[String]) -> Result<(), Exit> {
 
 /// Uses the cluster to which this invitation belongs.
 pub(crate) fn begin_invited(invitation: &str) {
-    if let Some((authority, dialer)) = login::dialer_to(invitation.get(32..).unwrap_or_default()) {
+    let authority = invitation.get(32..).unwrap_or_default();
+    if let Some(dialer) = Dialer::trusting(authority) {
         drop(WAY.set(Way {
             dialer,
-            authorities: vec![authority],
+            authorities: vec![authority.to_owned()],
             ..Way::default()
         }));
     }
@@ -85,7 +85,7 @@ fn as_user(said: &[String]) -> Result<Way, Exit> {
         }
         // A server on this machine is probably one of `tenure serve --dev`, which needs no login.
         None => {
-            let is_here = |at: &str| Address::parse(at).is_ok_and(|at| is_loopback(&at));
+            let is_here = |at: &str| Address::parse(at).is_ok_and(|at| at.is_loopback());
             let is_for = |login: &Login, at: &String| !is_here(at) || login.endpoints.contains(at);
             match saved.filter(|login| said.iter().all(|at| is_for(login, at))) {
                 Some(login) => login,
@@ -93,13 +93,13 @@ fn as_user(said: &[String]) -> Result<Way, Exit> {
             }
         }
     };
-    let known = login::cluster_of(&login.api_key).and_then(login::dialer_to);
-    let (authority, dialer) =
-        known.ok_or_else(|| Exit::config(format!("{API_KEY}: {NO_API_KEY}")))?;
+    let authority = login::cluster_of(&login.api_key).unwrap_or_default();
+    let dialer = Dialer::trusting(authority);
+    let dialer = dialer.ok_or_else(|| Exit::config(format!("{API_KEY}: {NO_API_KEY}")))?;
     Ok(Way {
         dialer,
         is_root: false,
-        authorities: vec![authority],
+        authorities: vec![authority.to_owned()],
         api_key: Some(login.api_key),
         api_key_file: file.map(PathBuf::from),
         endpoints: login.endpoints,

@@ -199,6 +199,13 @@ impl Dialer {
         }
     }
 
+    /// A dialer without a certificate, for servers of the authority that an API key or an
+    /// invitation names. `None` if `authority` is not the ID of one.
+    pub fn trusting(authority: &str) -> Option<Self> {
+        let connector = Connector::new(authority.parse().ok()?, None);
+        Some(Self::with(connector, OnLoopback::Either))
+    }
+
     /// Connects in the same way, but to servers of the cluster with this authority.
     #[must_use]
     pub fn to_cluster(&self, authority: AuthorityId) -> Self {

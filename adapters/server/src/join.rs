@@ -5,7 +5,7 @@
 //! its data does no harm to locks.
 
 use crate::key::{self, text_in};
-use crate::security::{self, Security};
+use crate::security::Security;
 use crate::settings::{Join, JoinCredential};
 use serde_json::Value;
 use std::io;
@@ -88,7 +88,10 @@ pub(crate) async fn join(
     let proof = proof(how.proof.as_ref().ok_or(JoinError::Unproved)?)?;
     let dialer = match ours {
         Some(secrets) => Security::new(secrets, member, false, Given::default())?.dialer(),
-        None if proof.0 == "secret" => security::invited(proof.1.get(32..).unwrap_or_default()),
+        None if proof.0 == "secret" => {
+            let authority = proof.1.get(32..).unwrap_or_default();
+            Dialer::trusting(authority).unwrap_or(Dialer::PLAIN)
+        }
         None => return Err(JoinError::NoKey),
     };
     let key_id = ours.map(key::id);

@@ -89,11 +89,3 @@ impl Security {
         keyring
     }
 }
-
-/// Connects a server that has only an invitation. It accepts servers of the authority that the
-/// invitation names.
-pub(crate) fn invited(authority: &str) -> Dialer {
-    authority.parse().map_or(Dialer::PLAIN, |authority| {
-        Dialer::with(Connector::new(authority, None), OnLoopback::Either)
-    })
-}

@@ -32,7 +32,7 @@ mod names;
 mod origin;
 
 pub use names::host_name;
-pub use origin::{Join, JoinCredential, Origin, TokenKey, is_loopback};
+pub use origin::{Join, JoinCredential, Origin, TokenKey};
 
 /// The default HTTP port of a development server. The port for native clients is one higher, and
 /// that for peers two higher.

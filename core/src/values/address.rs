@@ -115,6 +115,11 @@ impl Address {
         v4.map(IpAddr::V4)
             .or_else(|| ipv6(&self.host).map(IpAddr::V6))
     }
+
+    /// Whether the text of the address shows that only this machine can reach it.
+    pub fn is_loopback(&self) -> bool {
+        self.host == "localhost" || self.ip().is_some_and(|ip| ip.is_loopback())
+    }
 }
 
 fn check_host(host: &str) -> Result<(), AddressError> {

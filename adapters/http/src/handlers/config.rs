@@ -323,12 +323,7 @@ pub(crate) async fn show_history(context: Context, fields: Box<Inspect>) -> Answ
 /// A member that has no TLS yet, while others have. Its clients need no API key. In a cluster on one
 /// machine no member has TLS, which is meant so.
 fn open_member(shared: &Shared) -> Option<&Member> {
-    let is_open = |member: &&Member| {
-        let address = Address::meant(&member.http);
-        let is_local =
-            |at: Address| at.host() == "localhost" || at.ip().is_some_and(|ip| ip.is_loopback());
-        address.is_ok_and(is_local)
-    };
+    let is_open = |member: &&Member| Address::meant(&member.http).is_ok_and(|at| at.is_loopback());
     let members = || shared.members().iter();
     let open = members().find(is_open);
     open.filter(|_| !members().all(|member| is_open(&member)))

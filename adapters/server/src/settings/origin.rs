@@ -52,13 +52,8 @@ impl Join {
         let mut addresses = self.addresses.iter().flat_map(|at| Address::parse(at));
         // A server that has joined had a key, which may be in another place.
         let has_joined = data.join("superblock").exists();
-        !key::in_data(data).exists() && (has_joined || addresses.all(|at| is_loopback(&at)))
+        !key::in_data(data).exists() && (has_joined || addresses.all(|at| at.is_loopback()))
     }
-}
-
-/// Whether the text of an address shows that only this machine can reach it.
-pub fn is_loopback(address: &Address) -> bool {
-    address.host() == "localhost" || address.ip().is_some_and(|ip| ip.is_loopback())
 }
 
 /// Why a server may join.
