@@ -36,7 +36,7 @@ pub(crate) struct Doctor {
 }
 
 /// The result of one check.
-#[derive(Clone, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Eq, PartialEq, Serialize)]
 struct Check {
     /// The part of the cluster that was checked.
     group: &'static str,
@@ -45,6 +45,7 @@ struct Check {
     /// The cause. Empty if there is no problem.
     why: String,
     /// What to do. Empty if there is no problem.
+    #[serde(rename = "do")]
     act: String,
 }
 
@@ -124,17 +125,8 @@ pub(crate) async fn doctor(doctor: &Doctor) -> Result<(), Exit> {
 }
 
 fn document(checks: &[Check]) -> Value {
-    let each = checks.iter().map(|check| {
-        json!({
-            "group": check.group,
-            "state": check.state,
-            "what": check.what,
-            "why": check.why,
-            "do": check.act,
-        })
-    });
     let ok = checks.iter().all(|check| check.state == Severity::Good);
-    json!({ "ok": ok, "checks": each.collect::<Vec<_>>() })
+    json!({ "ok": ok, "checks": checks })
 }
 
 fn table(checks: &[Check]) -> Result<(), Exit> {

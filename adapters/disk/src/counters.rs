@@ -15,8 +15,6 @@ pub struct Counters {
     pub bytes: u64,
     /// The total time of the syncs.
     pub sync_time: Duration,
-    /// The time of the longest sync.
-    pub sync_time_max: Duration,
     /// The number of promises written to the superblock, each of which takes four syncs.
     pub promises: u64,
 }
@@ -26,7 +24,6 @@ impl Counters {
         self.syncs += 1;
         self.bytes += bytes;
         self.sync_time += took;
-        self.sync_time_max = self.sync_time_max.max(took);
     }
 }
 

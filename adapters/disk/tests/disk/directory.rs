@@ -211,7 +211,7 @@ fn counters_count_and_space_is_enough() {
         (after.syncs - before.syncs, after.bytes - before.bytes),
         (1, 4096)
     );
-    assert!(after.sync_time >= before.sync_time && after.sync_time_max <= after.sync_time);
+    assert!(after.sync_time >= before.sync_time);
     assert_eq!(disk.space().unwrap(), Space::Enough);
 }
 
