@@ -1,6 +1,6 @@
 //! A connection to a peer, which consists of hellos and then frames.
 
-use bytes::{Bytes, BytesMut};
+use bytes::BytesMut;
 use std::io;
 use std::time::Duration;
 use tenure_core::bootstrap::BootstrapMessage;
@@ -54,18 +54,6 @@ pub(crate) enum LinkError {
     Stopped(#[from] tenure_host::Stopped),
 }
 
-/// Removes the first frame from `buffer`, if it is complete.
-///
-/// The frame is copied to its own memory. Its entries stay in the node's window, and would
-/// otherwise keep the whole read buffer alive.
-fn take_frame(buffer: &mut BytesMut) -> Result<Option<Frame>, FrameError> {
-    let Some(len) = peer::frame_bytes(buffer)?.filter(|len| buffer.len() >= *len) else {
-        return Ok(None);
-    };
-    let frame = Bytes::from(buffer.split_to(len).to_vec());
-    peer::parse(&frame).map(Some)
-}
-
 /// Adds a frame to the output.
 pub(crate) fn put(encoded: &Encoded, out: &mut BytesMut) {
     for chunk in encoded.chunks() {
@@ -113,7 +101,7 @@ pub(crate) async fn hear_first(
 ) -> Result<First, LinkError> {
     let frame = async {
         loop {
-            if let Some(frame) = take_frame(input)? {
+            if let Some(frame) = peer::decode(input)? {
                 return Ok(frame);
             }
             if stream.read(input).await? == 0 {
@@ -138,7 +126,7 @@ pub(crate) async fn hear_message(
     hello: &peer::Hello,
 ) -> Result<Message, LinkError> {
     loop {
-        if let Some(Frame { header: by, body }) = take_frame(input)? {
+        if let Some(Frame { header: by, body }) = peer::decode(input)? {
             hello.check(&by)?;
             return match body {
                 Body::Message(message) => Ok(message),

@@ -205,11 +205,13 @@ pub fn encode_message(header: &Header, message: &Message) -> Encoded {
     seal(header, KIND_MESSAGE, &head, parts.0)
 }
 
-/// Takes the next frame from the front of `buffer`. `None` if it is not complete. The result shares
-/// the buffer's memory.
+/// Takes the next frame from the front of `buffer`. `None` if it is not complete.
+///
+/// The frame is copied to its own memory. Its entries stay in the node's window, and would
+/// otherwise keep the whole read buffer alive.
 pub fn decode(buffer: &mut BytesMut) -> Result<Option<Frame>, FrameError> {
     let whole = frame_bytes(buffer)?.filter(|bytes| *bytes <= buffer.len());
-    let frame = whole.map(|bytes| parse(&buffer.split_to(bytes).freeze()));
+    let frame = whole.map(|bytes| parse(&Bytes::copy_from_slice(&buffer.split_to(bytes))));
     frame.transpose()
 }
 
