@@ -6,14 +6,15 @@ use crate::ids::{Ballot, ClusterId, Epoch, Incarnation, NodeId, Round};
 use bytes::{Buf, BufMut};
 use crc32fast::Hasher;
 
-/// A length as written to the log. No buffer here is longer than 2^32 bytes.
+/// A length as written to the log. No buffer here is longer than 2^32 bytes. If one were, a panic
+/// would be better than a wrong length on the disk.
 pub(super) fn u32_of(len: usize) -> u32 {
     u32::try_from(len).expect("a length in the log fits 32 bits")
 }
 
-/// A length or offset in a file.
+/// A length or offset in a file. No platform has a `usize` of more than 64 bits.
 pub(super) fn u64_of(len: usize) -> u64 {
-    u64::try_from(len).expect("a length in memory fits 64 bits")
+    u64::try_from(len).unwrap_or(u64::MAX)
 }
 
 /// A length read from a file. `usize::MAX` if it exceeds what memory can hold.

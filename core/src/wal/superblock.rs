@@ -20,7 +20,7 @@
 
 use super::Identity;
 use super::bytes::{
-    get_ballot, get_identity, part, put_ballot, put_check, put_identity, u32_of, usize_of,
+    get_ballot, get_identity, part, put_ballot, put_check, put_identity, u32_of, u64_of, usize_of,
 };
 use crate::config::Membership;
 use crate::hash::hash64;
@@ -294,7 +294,7 @@ impl Superblock {
 
     fn write(&self, copy: usize) -> CopyWrite {
         CopyWrite {
-            offset: u64::from(u32_of(copy)) * COPY_STRIDE,
+            offset: u64_of(copy) * COPY_STRIDE,
             bytes: Bytes::from(self.encode(copy)),
         }
     }
@@ -307,7 +307,7 @@ impl Superblock {
         let mut to = Vec::with_capacity(COPY_BYTES);
         to.put_u64_le(0);
         to.put_slice(&MAGIC);
-        to.put_u64_le(u64::from(u32_of(copy)));
+        to.put_u64_le(u64_of(copy));
         to.put_u32_le(VERSION);
         to.put_u32_le(u32_of(self.config.len()));
         to.put_u64_le(self.sequence);
@@ -343,7 +343,7 @@ impl Superblock {
         let whole = head.get_u64_le() == hash64(part(bytes, 8, COPY_BYTES));
         let ours = head.starts_with(&MAGIC);
         head.advance(MAGIC.len());
-        if !whole || !ours || head.get_u64_le() != u64::from(u32_of(copy)) {
+        if !whole || !ours || head.get_u64_le() != u64_of(copy) {
             return Ok(None);
         }
         let version = head.get_u32_le();
