@@ -82,7 +82,7 @@ impl Founders {
 /// 0 XXH3 of the rest u64 | 8 list u64 | 16 incarnation u64 | 24 once it agreed, for each founder: number u64  incarnation u64
 /// ```
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Record {
+pub struct BootstrapRecord {
     /// The hash of the founding configuration.
     pub list: u64,
     /// The number of the data directory.
@@ -116,7 +116,7 @@ pub enum RecordError {
 const HEAD_BYTES: usize = 24;
 const FOUNDER_BYTES: usize = 16;
 
-impl Record {
+impl BootstrapRecord {
     /// Encodes the record.
     pub fn encode(&self) -> Vec<u8> {
         let mut rest = Vec::new();
@@ -180,13 +180,13 @@ pub struct BootstrapMessage {
     /// The sender's data directory.
     pub incarnation: Incarnation,
     /// The sender's stage.
-    pub stage: Stage,
+    pub stage: BootstrapStage,
 }
 
 // The order of the variants is their number on the wire. New ones go to the end.
 /// The stage of a data directory on the way to a cluster.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd, Serialize, Deserialize)]
-pub enum Stage {
+pub enum BootstrapStage {
     /// The directory is empty and has not agreed.
     Alone,
     /// The directory is empty and has agreed to these founders. It will be founded with them or
@@ -256,11 +256,11 @@ pub enum Obstacle {
 /// What to do after a round.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[must_use = "a founding goes on only by what is done here"]
-pub enum Step {
+pub enum BootstrapStep {
     /// Ask again, because these members are not ready.
     Wait(Vec<(NodeId, Obstacle)>),
     /// Make this record durable, and then call [`Bootstrap::kept`].
-    Keep(Record),
+    Keep(BootstrapRecord),
     /// Format the data directory with these founders.
     Found(Founders),
 }
@@ -278,7 +278,7 @@ pub struct OtherList;
 #[derive(Clone, Debug)]
 pub struct Bootstrap {
     config: Config,
-    record: Record,
+    record: BootstrapRecord,
     /// The last message of each member that has agreed. An agreement is final, so it counts
     /// although its sender may be gone. So a member that founds the cluster and then dies holds up
     /// no other.
@@ -295,7 +295,7 @@ impl Bootstrap {
     /// Fails if the directory has agreed to another list of members.
     pub fn begin(
         config: Config,
-        kept: Option<Record>,
+        kept: Option<BootstrapRecord>,
         drawn: Incarnation,
     ) -> Result<Self, OtherList> {
         let list = config.shared().mark().hash;
@@ -304,7 +304,7 @@ impl Bootstrap {
             Some(kept) => (kept.incarnation, kept.agreed),
             None => (drawn, None),
         };
-        let record = Record {
+        let record = BootstrapRecord {
             list,
             incarnation,
             agreed,
@@ -318,7 +318,7 @@ impl Bootstrap {
     }
 
     /// The record that must be durable before this server sends anything.
-    pub const fn record(&self) -> &Record {
+    pub const fn record(&self) -> &BootstrapRecord {
         &self.record
     }
 
@@ -337,13 +337,13 @@ impl Bootstrap {
             node: self.config.me(),
             to,
             incarnation: self.record.incarnation,
-            stage: agreed.map_or(Stage::Alone, Stage::Agreed),
+            stage: agreed.map_or(BootstrapStage::Alone, BootstrapStage::Agreed),
         }
     }
 
     /// Notes a question or an answer of a member.
     pub fn hear(&mut self, word: &BootstrapMessage) {
-        let has_agreed = matches!(word.stage, Stage::Agreed(_));
+        let has_agreed = matches!(word.stage, BootstrapStage::Agreed(_));
         if has_agreed && self.config.peers().any(|peer| peer == word.node) {
             self.agreed.insert(word.node, word.clone());
         }
@@ -351,7 +351,7 @@ impl Bootstrap {
 
     /// Decides what follows from the answers of one round. `answers` may only have answers to
     /// questions of this round, so that an absent member does not count as present.
-    pub fn judge(&self, answers: &BTreeMap<NodeId, BootstrapMessage>) -> Step {
+    pub fn judge(&self, answers: &BTreeMap<NodeId, BootstrapMessage>) -> BootstrapStep {
         let mut obstacles = Vec::new();
         let mut words = Vec::new();
         for peer in self.config.peers() {
@@ -366,10 +366,11 @@ impl Bootstrap {
             return self.agree(&words, obstacles);
         };
         // A founded member knew that all had agreed.
-        let is_founded = |word: &&BootstrapMessage| matches!(word.stage, Stage::Founded(_));
+        let is_founded =
+            |word: &&BootstrapMessage| matches!(word.stage, BootstrapStage::Founded(_));
         match words.iter().any(is_founded) || obstacles.is_empty() {
-            true => Step::Found(founders.clone()),
-            false => Step::Wait(obstacles),
+            true => BootstrapStep::Found(founders.clone()),
+            false => BootstrapStep::Wait(obstacles),
         }
     }
 
@@ -393,16 +394,16 @@ impl Bootstrap {
         }
         let own = self.record.incarnation;
         match &word.stage {
-            Stage::Alone | Stage::Agreed(_) if word.list != self.record.list => {
+            BootstrapStage::Alone | BootstrapStage::Agreed(_) if word.list != self.record.list => {
                 return Err(Obstacle::List);
             }
-            Stage::Founded(with) if *with != own => return Err(Obstacle::Disagrees),
-            Stage::Alone | Stage::Agreed(_) | Stage::Founded(_) => {}
+            BootstrapStage::Founded(with) if *with != own => return Err(Obstacle::Disagrees),
+            BootstrapStage::Alone | BootstrapStage::Agreed(_) | BootstrapStage::Founded(_) => {}
         }
         let Some(founders) = &self.record.agreed else {
             return match &word.stage {
-                Stage::Founded(_) => Err(Obstacle::Forgotten),
-                Stage::Alone | Stage::Agreed(_) => Ok(word),
+                BootstrapStage::Founded(_) => Err(Obstacle::Forgotten),
+                BootstrapStage::Alone | BootstrapStage::Agreed(_) => Ok(word),
             };
         };
         let (expected, found) = (founders.of(peer).unwrap_or_default(), word.incarnation);
@@ -410,44 +411,48 @@ impl Bootstrap {
             return Err(Obstacle::Incarnation { expected, found });
         }
         match &word.stage {
-            Stage::Alone => Err(Obstacle::NotYet),
-            Stage::Agreed(others) if others != founders => Err(Obstacle::Disagrees),
-            Stage::Agreed(_) | Stage::Founded(_) => Ok(word),
+            BootstrapStage::Alone => Err(Obstacle::NotYet),
+            BootstrapStage::Agreed(others) if others != founders => Err(Obstacle::Disagrees),
+            BootstrapStage::Agreed(_) | BootstrapStage::Founded(_) => Ok(word),
         }
     }
 
     /// Agrees to all members, if all are present and none has agreed to others.
-    fn agree(&self, words: &[&BootstrapMessage], mut obstacles: Vec<(NodeId, Obstacle)>) -> Step {
+    fn agree(
+        &self,
+        words: &[&BootstrapMessage],
+        mut obstacles: Vec<(NodeId, Obstacle)>,
+    ) -> BootstrapStep {
         let mut founders = Founders::default();
         let own = (self.config.me(), self.record.incarnation);
         let others = words.iter().map(|word| (word.node, word.incarnation));
         founders.0.extend(others.chain([own]));
         let disagrees = |word: &&&BootstrapMessage| match &word.stage {
-            Stage::Agreed(others) => {
+            BootstrapStage::Agreed(others) => {
                 let knows = |(node, incarnation)| others.of(node) == Some(incarnation);
                 !knows(own) || (obstacles.is_empty() && *others != founders)
             }
-            Stage::Alone | Stage::Founded(_) => false,
+            BootstrapStage::Alone | BootstrapStage::Founded(_) => false,
         };
         let disagreeing: Vec<_> = words.iter().filter(disagrees).collect();
         let disagreeing = disagreeing.into_iter();
         obstacles.extend(disagreeing.map(|word| (word.node, Obstacle::Disagrees)));
         if !obstacles.is_empty() {
-            return Step::Wait(obstacles);
+            return BootstrapStep::Wait(obstacles);
         }
         let members = self.config.members().len();
         assert!(
             founders.0.len() == members,
             "a cluster is founded by all its members"
         );
-        Step::Keep(Record {
+        BootstrapStep::Keep(BootstrapRecord {
             agreed: Some(founders),
             ..self.record.clone()
         })
     }
 
     /// Notes that the record is durable.
-    pub fn kept(&mut self, record: Record) {
+    pub fn kept(&mut self, record: BootstrapRecord) {
         assert!(
             self.record.agreed.is_none() && record.incarnation == self.record.incarnation,
             "a data directory agrees once"

@@ -25,7 +25,7 @@ pub use change::{AppliedChange, Change, ChangeConflict, Invite, Refused};
 pub use codec::FormError;
 pub use membership::{Membership, PlannedRole, Role, Seat};
 pub use rights::{
-    ApiKey, Enforcement, Identity, KeyHash, Locks, Principal, Reach, Right, Rights, Rule,
+    ApiKeyRecord, Enforcement, Identity, KeyHash, Locks, Principal, Reach, Right, Rights, Rule,
     Unauthenticated, User, UserQuota, Verb, check_user,
 };
 pub(crate) use rights::{UserLimits, command, service_of};

@@ -67,15 +67,15 @@ use bytes::Bytes;
 use candidate::{Polling, Preparing};
 use catchup::CatchUp;
 use durable_slot::DurableSlot;
-use election::Election;
+use election::ElectionState;
 use epochs::EpochChange;
 use fitness::{DiskPace, Fitness, Space};
 use leader::Leading;
 use leader_transfer::LeaderHistory;
-use log::Log;
+use log::MemoryLog;
 use message::{Digest, Message, Proposal};
 use quorum::PromisePart;
-use reads::Reads;
+use reads::ReadQueue;
 use record::{Record, Recovered};
 use rounds::{Pong, Rounds};
 use snapshot_transfer::SnapshotTransfer;
@@ -124,19 +124,19 @@ pub struct Replica {
     now: HostTime,
     role: Role,
     acceptor: Acceptor,
-    log: Log,
+    log: MemoryLog,
     bounds: Bounds,
     /// The last record that was appended, and the last that is known to be durable.
     records: RecordNo,
     durable: RecordNo,
     durable_slot: DurableSlot,
     peers: BTreeMap<NodeId, Peer>,
-    election: Election,
+    election: ElectionState,
     leader_history: LeaderHistory,
     rounds: Rounds,
     /// The digest of this server's state, sent with pings so that peers can compare it with theirs.
     digest: Option<Digest>,
-    reads: Reads,
+    reads: ReadQueue,
     catchup: CatchUp,
     transfer: SnapshotTransfer,
     /// Proposals on their way to the leader, gathered until the next flush.
@@ -171,9 +171,9 @@ impl Replica {
         // A leader of an earlier epoch does not count: the quorums of two epochs need not
         // intersect.
         let followed = followed.max(Ballot::opening(config.epoch()));
-        let election = Election::new(now, recovered.promised, followed);
+        let election = ElectionState::new(now, recovered.promised, followed);
         let peers = config.peers().map(|node| (node, Peer::default())).collect();
-        let mut log = Log::new(config.membership(), recovered.decided, recovered.accepted);
+        let mut log = MemoryLog::new(config.membership(), recovered.decided, recovered.accepted);
         log.hear_start(Some(recovered.started));
         let mut replica = Self {
             rng: Rng::new(seed),
@@ -190,7 +190,7 @@ impl Replica {
             leader_history: LeaderHistory::default(),
             rounds: Rounds::new(recovered.boot, now),
             digest: None,
-            reads: Reads::default(),
+            reads: ReadQueue::default(),
             catchup: CatchUp::new(now),
             transfer: SnapshotTransfer::default(),
             forwards: Vec::new(),

@@ -55,7 +55,7 @@ pub const SEGMENT_BYTES_MIN: u64 = 4 * 4096;
 /// The owner of a log. It is mixed into every checksum, so that a sector of another log, or of an
 /// earlier data directory of this server, is never taken for one of this log.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub struct Identity {
+pub struct LogIdentity {
     /// The cluster.
     pub cluster: ClusterId,
     /// The server.
@@ -64,7 +64,7 @@ pub struct Identity {
     pub incarnation: Incarnation,
 }
 
-impl Identity {
+impl LogIdentity {
     /// The initial value of a segment's chained checksum and of its header checksums.
     fn seed(&self, segment: SegmentNo) -> u32 {
         let mut hasher = Hasher::new();

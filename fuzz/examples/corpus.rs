@@ -8,7 +8,7 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
-use tenure_core::bootstrap::{Founders, Record};
+use tenure_core::bootstrap::{BootstrapRecord, Founders};
 use tenure_core::config::{
     Access, Change, Enforcement, KeyHash, Locks, Member, Policy, Quota, Right, Role, Rule, Shared,
     UserQuota, Verb,
@@ -263,7 +263,7 @@ fn config() -> io::Result<()> {
     let agreed = Founders::try_from(founders).expect("they are in order");
     for (name, agreed) in [("record", None), ("record_agreed", Some(agreed))] {
         let incarnation = Incarnation::new(7);
-        let record = Record {
+        let record = BootstrapRecord {
             list: 5,
             incarnation,
             agreed,

@@ -2,7 +2,7 @@
 //! join.
 
 use crate::memory;
-use tenure_core::bootstrap::Record;
+use tenure_core::bootstrap::BootstrapRecord;
 use tenure_core::config::{Membership, Shared};
 use tenure_core::hash::hash64;
 
@@ -23,7 +23,7 @@ pub fn config(bytes: &[u8]) {
     }
     if let Some((_, rest)) = bytes.split_first_chunk::<8>() {
         let right = [&hash64(rest).to_le_bytes()[..], rest].concat();
-        if let Ok(record) = Record::parse(&right) {
+        if let Ok(record) = BootstrapRecord::parse(&right) {
             assert_eq!(record.encode(), right, "one record has one form");
         }
     }

@@ -3,7 +3,7 @@
 use crate::memory;
 use bytes::{Bytes, BytesMut};
 use std::collections::BTreeMap;
-use tenure_core::bootstrap::{Bootstrap, BootstrapMessage, Step};
+use tenure_core::bootstrap::{Bootstrap, BootstrapMessage, BootstrapStep};
 use tenure_core::config::{Config, Member};
 use tenure_core::entry::Entry;
 use tenure_core::ids::{Boot, ClusterId, Incarnation, NodeId};
@@ -81,7 +81,10 @@ fn check(frame: &Frame, bytes: &[u8]) {
 fn found(word: &BootstrapMessage) {
     let founding = Bootstrap::begin(config(), None, Incarnation::new(1)).expect("it begins");
     let step = founding.judge(&BTreeMap::from([(word.node, word.clone())]));
-    assert!(matches!(step, Step::Wait(_)), "one of two others is silent");
+    assert!(
+        matches!(step, BootstrapStep::Wait(_)),
+        "one of two others is silent"
+    );
     let handshake = PeerHandshake::new(config(), Incarnation::new(1), Boot::new(1));
     let answer = handshake.answer_founder(word);
     assert!(answer.is_err(), "the cluster knows none of them");

@@ -2,7 +2,9 @@
 
 use crate::memory;
 use tenure_core::ids::{ClusterId, Slot, SnapshotId};
-use tenure_core::wal::snapshot::{CHUNK_BYTES_MAX, Encoder, HEADER_BYTES, Reader, SnapshotDamage};
+use tenure_core::wal::snapshot::{
+    CHUNK_BYTES_MAX, Encoder, HEADER_BYTES, SnapshotDamage, SnapshotReader,
+};
 
 const CLUSTER: ClusterId = ClusterId(*b"0123456789abcdef");
 
@@ -42,7 +44,7 @@ pub fn snapshot_file(bytes: &[u8]) {
 
 fn read(id: SnapshotId, bytes: &[u8]) -> Result<Vec<Vec<u8>>, SnapshotDamage> {
     let len = u64::try_from(bytes.len()).expect("a length fits 64 bits");
-    let mut reader = Reader::new(CLUSTER, id, len);
+    let mut reader = SnapshotReader::new(CLUSTER, id, len);
     let (mut chunks, mut at) = (Vec::new(), 0);
     while !reader.is_done() {
         let wanted = reader.wants()?;

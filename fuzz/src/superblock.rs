@@ -9,7 +9,7 @@ use tenure_core::ids::{Ballot, Boot, ClusterId, Epoch, Incarnation, NodeId, Roun
 use tenure_core::wal::superblock::{
     COPIES, COPY_BYTES, COPY_STRIDE, Durable, Pending, Superblock, format, open,
 };
-use tenure_core::wal::{ATOM_BYTES, Identity};
+use tenure_core::wal::{ATOM_BYTES, LogIdentity};
 
 const STEPS_MAX: usize = 16;
 
@@ -52,7 +52,7 @@ fn ballot(round: u64) -> Ballot {
 
 /// Promises, restarts, and a power failure during a change. A copy may be damaged afterwards.
 fn history(draw: &mut Draw<'_>) {
-    let identity = Identity {
+    let identity = LogIdentity {
         cluster: ClusterId([7; 16]),
         node: NodeId::new(1),
         incarnation: Incarnation::new(5),

@@ -4,7 +4,7 @@
 use serde_json::Value;
 use tenure_core::config::{Config, Member};
 use tenure_core::ids::{ClusterId, NodeId};
-use tenure_server::{Origin, Server, Settings};
+use tenure_server::{ClusterSource, Server, Settings};
 use tenure_tests::members::Members;
 
 const MEMBERS: [usize; 3] = [1, 2, 3];
@@ -33,7 +33,7 @@ fn store(members: &Members, member: usize) {
     let mut settings = Settings::load(&file).expect("it is valid");
     let all = MEMBERS.map(|member| mistyped(members, member));
     let config = Config::new(ClusterId([7; 16]), NodeId::new(member as u64), all.into());
-    settings.origin = Origin::Bootstrap(Some(Box::new(config.expect("it can be stored"))));
+    settings.origin = ClusterSource::Bootstrap(Some(Box::new(config.expect("it can be stored"))));
     let own = &mut settings.member;
     for address in [&mut own.peer, &mut own.client, &mut own.http] {
         *address = format!("{}:0", members.peer(member).ip());

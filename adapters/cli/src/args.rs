@@ -114,7 +114,7 @@ pub(crate) struct AcquireArgs {
     #[arg(long, short, value_name = "TIME", default_value = "0s", value_parser = wait)]
     pub(crate) wait: Duration,
     #[command(flatten)]
-    pub(crate) view: View,
+    pub(crate) view: ViewArgs,
 }
 
 /// The arguments of `explain`.
@@ -158,7 +158,7 @@ pub(crate) struct Show {
     #[command(flatten)]
     pub(crate) freshness: Freshness,
     #[command(flatten)]
-    pub(crate) view: View,
+    pub(crate) view: ViewArgs,
 }
 
 /// Whether an outdated answer is accepted.
@@ -190,25 +190,25 @@ pub(crate) struct Ls {
     #[command(flatten)]
     pub(crate) freshness: Freshness,
     #[command(flatten)]
-    pub(crate) view: View,
+    pub(crate) view: ViewArgs,
 }
 
 /// The subcommands of `config`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigVerb {
     /// Print the configuration.
-    Show(View),
+    Show(ViewArgs),
     /// Change settings of the cluster: members_min, leader_location, rights.
     Set(Edit),
     /// List the last changes and their authors, the newest first.
-    History(View),
+    History(ViewArgs),
 }
 
 /// The subcommands of `member`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum MemberVerb {
     /// List the servers.
-    Ls(View),
+    Ls(ViewArgs),
     /// Transfer the lead to another server.
     Transfer {
         /// Number of the new leader. Default: the fittest server.
@@ -318,7 +318,7 @@ pub(crate) struct Edit {
 
 /// The options for reaching the service, and the format of the output.
 #[derive(Debug, Args)]
-pub(crate) struct View {
+pub(crate) struct ViewArgs {
     #[command(flatten)]
     pub(crate) service: Service,
     /// Print a table, or one JSON value a line.

@@ -32,7 +32,7 @@ use tenure_core::token::ApiKey;
 use tenure_rt::net::Dialer;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{JoinHandle, block_on, clock, spawn};
-use usage::Usage;
+use usage::ResourceUsage;
 
 /// How the clients of a run reach the servers.
 struct Target {
@@ -181,7 +181,7 @@ async fn measure(bench: &Bench) -> Result<RunReport, Exit> {
 struct Measurement {
     took: Duration,
     samples: Samples,
-    usage: Usage,
+    usage: ResourceUsage,
 }
 
 /// Runs the clients against servers of this bench.
@@ -201,7 +201,7 @@ async fn count_at(
     target: Target,
     own: Option<&LocalCluster>,
 ) -> Result<Measurement, Exit> {
-    let usage = || own.map_or(Ok(Usage::default()), LocalCluster::usage);
+    let usage = || own.map_or(Ok(ResourceUsage::default()), LocalCluster::usage);
     let (target, phase) = (Arc::new(target), Arc::new(AtomicU8::new(WARM)));
     let (tell, mut errors) = mpsc::channel(1);
     let mut clients = Vec::new();

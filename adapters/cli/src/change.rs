@@ -2,7 +2,8 @@
 //! ends the wait of a claim.
 
 use crate::args::{
-    ADVANCED, GrantProofArgs, Output, Service, Share, Trial, Ttl, View, duration, name, part, ttl,
+    ADVANCED, GrantProofArgs, Output, Service, Share, Trial, Ttl, ViewArgs, duration, name, part,
+    ttl,
 };
 use crate::exit::Exit;
 use crate::print::{self, line};
@@ -37,7 +38,7 @@ pub(crate) struct RenewArgs {
     #[command(flatten)]
     trial: Trial,
     #[command(flatten)]
-    view: View,
+    view: ViewArgs,
 }
 
 /// The arguments of `resize`.

@@ -1,6 +1,6 @@
 //! `config` and `zone`: the configuration that all servers share.
 
-use crate::args::{ConfigVerb, Edit, Output, Service, View, ZoneSet};
+use crate::args::{ConfigVerb, Edit, Output, Service, ViewArgs, ZoneSet};
 use crate::exit::Exit;
 use crate::print::{self, age, joined, list, word};
 use crate::table::TablePrinter;
@@ -19,7 +19,7 @@ pub(crate) async fn config(verb: &ConfigVerb) -> Result<(), Exit> {
 
 /// Prints a part of the shared configuration: as JSON, or by `table`.
 pub(crate) async fn read(
-    view: &View,
+    view: &ViewArgs,
     path: &str,
     table: fn(&Value) -> Result<(), Exit>,
 ) -> Result<(), Exit> {

@@ -5,7 +5,7 @@
 //! cluster without a leader. The exit code is 1 for warnings too, or no scheduled job would notice
 //! them.
 
-use crate::args::{Output, View};
+use crate::args::{Output, ViewArgs};
 use crate::exit::Exit;
 use crate::print::{line, text};
 use crate::table::{Tone, paint};
@@ -32,7 +32,7 @@ pub(crate) struct Doctor {
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     #[command(flatten)]
-    view: View,
+    view: ViewArgs,
 }
 
 /// The result of one check.

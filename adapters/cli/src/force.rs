@@ -1,6 +1,6 @@
 //! `revoke`, `force-unlock`, `kill`: an operator takes locks from their holders.
 
-use crate::args::{Output, Trial, View, duration, name, number, session};
+use crate::args::{Output, Trial, ViewArgs, duration, name, number, session};
 use crate::exit::Exit;
 use crate::print;
 use crate::shown;
@@ -33,7 +33,7 @@ pub(crate) struct Taking {
     #[command(flatten)]
     trial: Trial,
     #[command(flatten)]
-    view: View,
+    view: ViewArgs,
 }
 
 /// The arguments of `kill`.
@@ -50,7 +50,7 @@ pub(crate) struct KillArgs {
     #[command(flatten)]
     trial: Trial,
     #[command(flatten)]
-    view: View,
+    view: ViewArgs,
 }
 
 /// The reason why an operator takes something.

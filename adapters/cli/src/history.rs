@@ -1,6 +1,6 @@
 //! `history`: the past events of locks. `watch`: their events as they happen.
 
-use crate::args::{Freshness, Output, View, name, prefix};
+use crate::args::{Freshness, Output, ViewArgs, name, prefix};
 use crate::exit::Exit;
 use crate::print::{cause, lines, millis, mode, shared, text, time, warn_if_stale};
 use crate::table::TablePrinter;
@@ -26,7 +26,7 @@ pub(crate) struct HistoryArgs {
     #[command(flatten)]
     freshness: Freshness,
     #[command(flatten)]
-    view: View,
+    view: ViewArgs,
 }
 
 /// The arguments of `watch`.
@@ -35,7 +35,7 @@ pub(crate) struct WatchArgs {
     #[command(flatten)]
     of: Of,
     #[command(flatten)]
-    view: View,
+    view: ViewArgs,
 }
 
 /// The locks whose events are read, and where to begin.

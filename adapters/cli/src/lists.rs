@@ -1,6 +1,6 @@
 //! `sessions`: the connected clients and their locks. `queue`: the waiting clients.
 
-use crate::args::{Output, View, prefix};
+use crate::args::{Output, ViewArgs, prefix};
 use crate::exit::Exit;
 use crate::print::{age, joined, lines, list, word};
 use crate::table::TablePrinter;
@@ -20,7 +20,7 @@ pub(crate) struct QueueArgs {
     #[arg(value_name = "PREFIX", default_value = "", hide_default_value = true, value_parser = prefix)]
     prefix: String,
     #[command(flatten)]
-    view: View,
+    view: ViewArgs,
 }
 
 /// The arguments of `sessions`.
@@ -30,7 +30,7 @@ pub(crate) struct Sessions {
     #[arg(value_name = "PREFIX", default_value = "", hide_default_value = true)]
     pub(crate) prefix: String,
     #[command(flatten)]
-    pub(crate) view: View,
+    pub(crate) view: ViewArgs,
 }
 
 pub(crate) async fn sessions(sessions: &Sessions) -> Result<(), Exit> {
@@ -60,7 +60,7 @@ pub(crate) async fn queue(queue: &QueueArgs) -> Result<(), Exit> {
 async fn print_all<const N: usize>(
     what: &str,
     prefix: &str,
-    view: &View,
+    view: &ViewArgs,
     head: [&'static str; N],
     row: impl Fn(&Value) -> [String; N],
 ) -> Result<(), Exit> {

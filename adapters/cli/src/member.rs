@@ -1,6 +1,6 @@
 //! `member`: lists, adds, changes and removes the servers of the cluster.
 
-use crate::args::{Edit, MemberVerb, One, Output, Service, View};
+use crate::args::{Edit, MemberVerb, One, Output, Service, ViewArgs};
 use crate::cluster::ClusterState;
 use crate::config::{MEMBER, ask, change, member_row, pairs, print_change, text};
 use crate::exit::Exit;
@@ -194,7 +194,7 @@ async fn add(path: &str, edit: &Edit) -> Result<(), Exit> {
 }
 
 /// Prints each member with its state, and the leader.
-async fn ls(View { service, output }: &View) -> Result<(), Exit> {
+async fn ls(ViewArgs { service, output }: &ViewArgs) -> Result<(), Exit> {
     let members = web::read_config(service, "/v1/members").await?;
     if *output == Output::Json {
         return print::line(members);

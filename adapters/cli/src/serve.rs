@@ -19,8 +19,8 @@ use tenure_rt::sync::{Notify, watch};
 use tenure_rt::{block_on, clock, lock, select, spawn};
 use tenure_server::settings::path_in;
 use tenure_server::{
-    Counting, FoundingError, HostError, Join, JoinCredential, JoinError, Origin, Server, Settings,
-    StartError, Status, TokenKey, messages,
+    ClusterSource, Counting, FoundingError, HostError, Join, JoinCredential, JoinError, Server,
+    Settings, StartError, Status, TokenKey, messages,
 };
 
 pub(crate) fn run(serve: &Serve) -> Result<(), Exit> {
@@ -106,10 +106,10 @@ fn settings(serve: &Serve) -> Result<(Settings, Option<String>), Exit> {
 
 /// The token key from the arguments. Without one, the key that the server made when it founded its
 /// cluster.
-fn token_key(serve: &Serve, data: &Path, origin: &Origin) -> Result<TokenKey, Exit> {
+fn token_key(serve: &Serve, data: &Path, origin: &ClusterSource) -> Result<TokenKey, Exit> {
     match (&serve.token_key, origin) {
         (Some(file), _) => Ok(TokenKey::Shared(file.clone())),
-        (None, Origin::Join(join)) if join.needs_key(data) => {
+        (None, ClusterSource::Join(join)) if join.needs_key(data) => {
             let what = "--join needs --token-key FILE: copy this file from another member";
             Err(Exit::usage(what))
         }
@@ -117,15 +117,15 @@ fn token_key(serve: &Serve, data: &Path, origin: &Origin) -> Result<TokenKey, Ex
     }
 }
 
-fn origin(serve: &Serve) -> Result<Origin, Exit> {
+fn origin(serve: &Serve) -> Result<ClusterSource, Exit> {
     if serve.bootstrap {
-        return Ok(Origin::Bootstrap(None));
+        return Ok(ClusterSource::Bootstrap(None));
     }
     if serve.join.is_empty() {
-        return Ok(Origin::Remembered);
+        return Ok(ClusterSource::Remembered);
     }
     let file = serve.token_file.clone().map(JoinCredential::TokenFile);
-    Ok(Origin::Join(Join {
+    Ok(ClusterSource::Join(Join {
         addresses: serve.join.iter().map(Address::to_string).collect(),
         proof: match &serve.invite {
             Some(said) => Some(invitation(said)?),

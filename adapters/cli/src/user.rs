@@ -1,6 +1,6 @@
 //! `user`: manages users, their API keys and their rights.
 
-use crate::args::{Service, View, duration};
+use crate::args::{Service, ViewArgs, duration};
 use crate::config::{ask, print_change, read, text};
 use crate::exit::{Code, Exit};
 use crate::print::{self, age, joined, list, word};
@@ -28,7 +28,7 @@ Example, at most 100 locks that the user holds or waits for. To change the limit
   tenure user allow ci 'lock deploy/*' --max-locks 100")]
 pub(crate) enum UserVerb {
     /// List the users and their rights.
-    Ls(View),
+    Ls(ViewArgs),
     /// Add a user, and print the API key. It cannot be shown again.
     Add {
         /// Name of the user.

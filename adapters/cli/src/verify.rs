@@ -1,7 +1,7 @@
 //! Commands for a storage. `verify`: checks whether a grant holds. `gate`: checks that no later
 //! holder was here.
 
-use crate::args::{Output, Service, View, name, number, token};
+use crate::args::{Output, Service, ViewArgs, name, number, token};
 use crate::config::text;
 use crate::exit::Exit;
 use crate::print::{line, word};
@@ -29,7 +29,7 @@ pub(crate) struct VerifyArgs {
     #[arg(long, requires = "token", conflicts_with = "fence")]
     receipt: bool,
     #[command(flatten)]
-    view: View,
+    view: ViewArgs,
 }
 
 /// The arguments of `gate`.

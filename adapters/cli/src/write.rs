@@ -1,6 +1,6 @@
 //! `write`: writes on a lock. `observe`: follows the leader of an election.
 
-use crate::args::{Output, Service, Trial, View, name, number, tags};
+use crate::args::{Output, Service, Trial, ViewArgs, name, number, tags};
 use crate::exit::Exit;
 use crate::print::{hex, line, text};
 use crate::verbs::{explained, outlast, service};
@@ -40,7 +40,7 @@ pub(crate) struct Observe {
     #[arg(value_name = "NAME", value_parser = name)]
     name: Key,
     #[command(flatten)]
-    view: View,
+    view: ViewArgs,
 }
 
 pub(crate) async fn write(write: &WriteArgs) -> Result<(), Exit> {

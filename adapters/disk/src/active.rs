@@ -7,7 +7,7 @@ use std::io::{self, IoSlice};
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 use tenure_core::ids::SegmentNo;
-use tenure_core::wal::writer::Group;
+use tenure_core::wal::writer::WriteGroup;
 
 /// The segment that groups are stored into.
 pub(crate) struct Active {
@@ -39,7 +39,7 @@ impl Active {
     ///
     /// A group consists of whole pages, so the kernel need not read any of them from the disk, even
     /// if it has reclaimed them.
-    pub(crate) fn store(&mut self, group: &Group) -> io::Result<()> {
+    pub(crate) fn store(&mut self, group: &WriteGroup) -> io::Result<()> {
         let (first, others) = group.halves();
         let slices = [IoSlice::new(&[0; 8]), IoSlice::new(others)];
         let written = retry_on_intr(|| pwritev(&self.file, &slices, group.offset))?;

@@ -29,7 +29,7 @@ impl Counters {
 
 /// The space that a data directory uses.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub struct Used {
+pub struct DiskUsage {
     /// Bytes of the log, including segments that are made in advance.
     pub log: u64,
     /// Bytes of the snapshots, including one that is being written.
@@ -38,7 +38,7 @@ pub struct Used {
     pub free: u64,
 }
 
-impl Used {
+impl DiskUsage {
     /// Adds up the files in `dir`. This also works while a server runs on it.
     ///
     /// # Errors

@@ -4,7 +4,7 @@ use crate::active::Active;
 use crate::counters::Counters;
 use crate::error::DiskError;
 use crate::files::Files;
-use crate::lock::Lock;
+use crate::lock::DirectoryLock;
 use crate::segments::Segments;
 use crate::spare::Spares;
 use crate::superblock::SuperblockFile;
@@ -20,7 +20,7 @@ use tenure_core::ids::{Ballot, RecordNo, SegmentNo, Slot};
 use tenure_core::node::input::Space;
 use tenure_core::replica::record::Record;
 use tenure_core::wal::superblock::{Durable, Superblock};
-use tenure_core::wal::writer::{Group, Writer};
+use tenure_core::wal::writer::{WriteGroup, Writer};
 
 /// How many segments stay open for reading.
 const READERS_MAX: usize = 8;
@@ -39,7 +39,7 @@ pub struct Disk {
     pub(crate) shared: Arc<DiskState>,
     pub(crate) files: Files,
     /// Released last.
-    pub(crate) _lock: Arc<Lock>,
+    pub(crate) _lock: Arc<DirectoryLock>,
 }
 
 /// The state that the appending thread shares with the threads that sync and write snapshots.
@@ -121,7 +121,7 @@ struct WrittenGroup {
     through: RecordNo,
     files: Files,
     /// Keeps the directory locked, so that no process opens it while the sync can still fail.
-    _lock: Arc<Lock>,
+    _lock: Arc<DirectoryLock>,
 }
 
 impl Sealed {
@@ -273,7 +273,7 @@ impl Disk {
         Counting(Arc::clone(&self.shared))
     }
 
-    fn trailing_seal(&mut self) -> Result<Option<Group>, DiskError> {
+    fn trailing_seal(&mut self) -> Result<Option<WriteGroup>, DiskError> {
         if self.writer.may_need_next_segment(0) {
             match self.need_segment() {
                 Err(error) if error.is_full() => return Ok(None),
@@ -296,7 +296,7 @@ impl Disk {
         }
     }
 
-    fn store(&mut self, group: Group) -> Result<WrittenGroup, DiskError> {
+    fn store(&mut self, group: WriteGroup) -> Result<WrittenGroup, DiskError> {
         if group.segment != self.active.number() {
             self.next_segment(group.segment)?;
         }

@@ -1,7 +1,7 @@
 //! Operations on files. Each is reported to the trace, from which tests make crash images.
 
 use crate::error::{DiskError, SYNCED};
-use crate::trace::Trace;
+use crate::trace::FileEvent;
 use bytes::Bytes;
 use rustix::fs::{Advice, fadvise};
 use std::fs::{self, File, OpenOptions};
@@ -13,17 +13,17 @@ use std::sync::mpsc::SyncSender;
 /// Creates, writes, syncs, renames and removes files, and reports each step to the trace.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Files {
-    trace: Option<SyncSender<Trace>>,
+    trace: Option<SyncSender<FileEvent>>,
 }
 
 impl Files {
-    pub(crate) const fn new(trace: Option<SyncSender<Trace>>) -> Self {
+    pub(crate) const fn new(trace: Option<SyncSender<FileEvent>>) -> Self {
         Self { trace }
     }
 
     /// Reports that a group was stored into the active segment.
     pub(crate) fn stored(&self, path: &Path, offset: u64, bytes: Bytes) {
-        self.tell(|| Trace::Stored {
+        self.tell(|| FileEvent::Stored {
             path: path.to_owned(),
             offset,
             bytes,
@@ -35,7 +35,7 @@ impl Files {
         let mut options = OpenOptions::new();
         let made = options.read(true).write(true).create(true).truncate(true);
         let file = made.open(path).map_err(DiskError::io("made", path))?;
-        self.tell(|| Trace::Created(path.to_owned()));
+        self.tell(|| FileEvent::Created(path.to_owned()));
         Ok(file)
     }
 
@@ -47,7 +47,7 @@ impl Files {
     ) -> Result<(), DiskError> {
         let written = file.write_all_at(bytes, offset);
         written.map_err(DiskError::io("written", path))?;
-        self.tell(|| Trace::Written {
+        self.tell(|| FileEvent::Written {
             path: path.to_owned(),
             offset,
             bytes: Bytes::copy_from_slice(bytes),
@@ -58,13 +58,13 @@ impl Files {
     /// Waits until everything that was written to a file, or stored into its mapping, is durable.
     pub(crate) fn sync(&self, (file, path): (&File, &Path)) -> Result<(), DiskError> {
         file.sync_data().map_err(DiskError::io(SYNCED, path))?;
-        self.tell(|| Trace::FileSynced(path.to_owned()));
+        self.tell(|| FileEvent::FileSynced(path.to_owned()));
         Ok(())
     }
 
     pub(crate) fn rename(&self, from: &Path, to: &Path) -> Result<(), DiskError> {
         fs::rename(from, to).map_err(DiskError::io("renamed", from))?;
-        self.tell(|| Trace::Renamed {
+        self.tell(|| FileEvent::Renamed {
             from: from.to_owned(),
             to: to.to_owned(),
         });
@@ -75,7 +75,7 @@ impl Files {
     pub(crate) fn sync_folder(&self, folder: &Path) -> Result<(), DiskError> {
         let synced = File::open(folder).and_then(|folder| folder.sync_all());
         synced.map_err(DiskError::io(SYNCED, folder))?;
-        self.tell(|| Trace::FolderSynced(folder.to_owned()));
+        self.tell(|| FileEvent::FolderSynced(folder.to_owned()));
         Ok(())
     }
 
@@ -86,12 +86,12 @@ impl Files {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(DiskError::io("removed", path)(error)),
         }
-        self.tell(|| Trace::Removed(path.to_owned()));
+        self.tell(|| FileEvent::Removed(path.to_owned()));
         Ok(())
     }
 
     /// Reports an operation to the test, if there is one.
-    fn tell(&self, what: impl FnOnce() -> Trace) {
+    fn tell(&self, what: impl FnOnce() -> FileEvent) {
         if let Some(trace) = &self.trace {
             // The disk goes on when the test has stopped listening.
             drop(trace.send(what()));

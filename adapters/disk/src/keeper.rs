@@ -11,7 +11,7 @@
 use crate::disk::DiskState;
 use crate::error::DiskError;
 use crate::files::{self, Files, advise};
-use crate::lock::Lock;
+use crate::lock::DirectoryLock;
 use crate::truncation::Truncation;
 use bytes::Bytes;
 use rustix::fs::Advice;
@@ -22,7 +22,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 use tenure_core::ids::{ClusterId, Slot, SnapshotId};
-use tenure_core::wal::snapshot::{Contents, END_BYTES, Encoder, Reader, chunks_at_end};
+use tenure_core::wal::snapshot::{Contents, END_BYTES, Encoder, SnapshotReader, chunks_at_end};
 
 /// How many snapshots are kept: the newest, and the one before, from which the log continues.
 const KEPT: usize = 2;
@@ -41,13 +41,13 @@ pub enum Kept {
 
 /// The snapshots of a data directory.
 #[derive(Debug)]
-pub struct Keeper {
+pub struct SnapshotFiles {
     cluster: ClusterId,
     folder: PathBuf,
     unfinished: PathBuf,
     files: Files,
     shared: Arc<DiskState>,
-    writing: Option<Writing>,
+    writing: Option<UnfinishedSnapshot>,
     /// Why the last snapshot was given up.
     given_up: Option<String>,
     /// The snapshots that this process has written, or read to their end.
@@ -56,12 +56,12 @@ pub struct Keeper {
     /// Segments that the superblock does not name any more.
     let_go: Vec<PathBuf>,
     /// Keeps the directory locked while snapshots are written.
-    _lock: Arc<Lock>,
+    _lock: Arc<DirectoryLock>,
 }
 
 /// A snapshot that is being written.
 #[derive(Debug)]
-struct Writing {
+struct UnfinishedSnapshot {
     path: PathBuf,
     file: File,
     encoder: Encoder,
@@ -69,7 +69,7 @@ struct Writing {
     synced: u64,
 }
 
-impl Keeper {
+impl SnapshotFiles {
     /// Opens the snapshots in `dir`. It creates the folders if needed, and removes unfinished
     /// snapshots.
     pub(crate) fn open(
@@ -77,7 +77,7 @@ impl Keeper {
         cluster: ClusterId,
         files: Files,
         shared: Arc<DiskState>,
-        lock: Arc<Lock>,
+        lock: Arc<DirectoryLock>,
     ) -> Result<Self, DiskError> {
         let keeper = Self {
             cluster,
@@ -106,7 +106,7 @@ impl Keeper {
     }
 
     /// Adds a chunk to the snapshot that is being written. The chunk with index 0 begins a new
-    /// snapshot and drops an unfinished one. [`Keeper::done`] reports if there was no room.
+    /// snapshot and drops an unfinished one. [`SnapshotFiles::done`] reports if there was no room.
     ///
     /// # Errors
     ///
@@ -229,7 +229,7 @@ impl Keeper {
     }
 
     /// Runs a truncation that [`crate::Disk::begin_truncate`] prepared: it changes the superblock.
-    /// [`Keeper::tidy`] removes the segments later, so that the superblock is free earlier.
+    /// [`SnapshotFiles::tidy`] removes the segments later, so that the superblock is free earlier.
     ///
     /// # Errors
     ///
@@ -306,11 +306,11 @@ impl Keeper {
         self.folder.join(format!("{id}.snap"))
     }
 
-    fn begin(&self, slot: Slot) -> Result<Writing, DiskError> {
+    fn begin(&self, slot: Slot) -> Result<UnfinishedSnapshot, DiskError> {
         let path = self.unfinished.join(format!("{slot}.snap"));
         let file = self.files.create(&path)?;
         let (encoder, header) = Encoder::begin(self.cluster, slot);
-        let mut writing = Writing {
+        let mut writing = UnfinishedSnapshot {
             path,
             file,
             encoder,
@@ -323,11 +323,11 @@ impl Keeper {
 
     fn add(
         &self,
-        mut writing: Writing,
+        mut writing: UnfinishedSnapshot,
         slot: Slot,
         index: u32,
         bytes: &[u8],
-    ) -> Result<Writing, DiskError> {
+    ) -> Result<UnfinishedSnapshot, DiskError> {
         if (slot, index) != (writing.encoder.slot(), writing.encoder.next_chunk()) {
             // An earlier chunk is missing. The snapshot stays unfinished, and `done` reports the
             // missing chunks.
@@ -342,7 +342,7 @@ impl Keeper {
         Ok(writing)
     }
 
-    fn append(&self, writing: &mut Writing, bytes: &[u8]) -> Result<(), DiskError> {
+    fn append(&self, writing: &mut UnfinishedSnapshot, bytes: &[u8]) -> Result<(), DiskError> {
         let place = (&writing.file, &*writing.path);
         self.files.write(place, writing.at, bytes)?;
         writing.at += u64::try_from(bytes.len()).unwrap_or(u64::MAX);
@@ -350,7 +350,7 @@ impl Keeper {
     }
 
     /// Makes the file durable, then renames it, then syncs the folder.
-    fn finish(&self, writing: Writing, id: SnapshotId) -> Result<Contents, DiskError> {
+    fn finish(&self, writing: UnfinishedSnapshot, id: SnapshotId) -> Result<Contents, DiskError> {
         let place = (&writing.file, &*writing.path);
         let (end, contents) = writing.encoder.finish(id.hash);
         self.files.write(place, writing.at, &end)?;
@@ -405,7 +405,7 @@ impl Keeper {
         advise((&file, &path), Advice::DontNeed)?;
         let len = file.metadata().map_err(io())?.len();
         let damaged = |damage| DiskError::SnapshotDamaged(path.clone(), damage);
-        let mut reader = Reader::new(self.cluster, id, len);
+        let mut reader = SnapshotReader::new(self.cluster, id, len);
         let (mut at, mut bytes) = (0, Vec::new());
         while !reader.is_done() {
             let wanted = reader.wants().map_err(damaged)?;

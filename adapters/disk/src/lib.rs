@@ -16,7 +16,7 @@
 //! Files are never truncated, and never grow while they are mapped. Recovery reads with `pread`, so
 //! an unreadable sector is an error too.
 //!
-//! [`Keeper`] writes and reads snapshots on another thread, and removes the part of the log that
+//! [`SnapshotFiles`] writes and reads snapshots on another thread, and removes the part of the log that
 //! they replace. [`Opening`] opens all of it at a start.
 //!
 //! After a failed sync every further call is refused. The sync is never repeated: the kernel may
@@ -37,12 +37,12 @@ mod superblock;
 mod trace;
 mod truncation;
 
-pub use counters::{Counters, Used};
+pub use counters::{Counters, DiskUsage};
 pub use disk::{Counting, Disk, Sealed};
 pub use error::DiskError;
-pub use keeper::{Keeper, Kept};
-pub use lock::Lock;
-pub use opening::{Opening, Options, Owner};
+pub use keeper::{Kept, SnapshotFiles};
+pub use lock::DirectoryLock;
+pub use opening::{DiskOptions, Opening, Owner};
 pub use tenure_core::node::input::Space;
-pub use trace::Trace;
+pub use trace::FileEvent;
 pub use truncation::Truncation;

@@ -6,9 +6,9 @@ use std::path::Path;
 
 /// A locked data directory, which no other process can open.
 #[derive(Debug)]
-pub struct Lock(File);
+pub struct DirectoryLock(File);
 
-impl Lock {
+impl DirectoryLock {
     /// Locks the directory until the value is dropped.
     ///
     /// # Errors
@@ -27,7 +27,7 @@ impl Lock {
     }
 }
 
-impl Drop for Lock {
+impl Drop for DirectoryLock {
     fn drop(&mut self) {
         // Unlocks explicitly. Closing the file is not enough: a child between its fork and its exec
         // has the file open too, and with it the lock. After an error the close has to do.

@@ -4,12 +4,12 @@ use crate::active::Active;
 use crate::disk::{Disk, DiskState};
 use crate::error::DiskError;
 use crate::files::Files;
-use crate::keeper::Keeper;
-use crate::lock::Lock;
+use crate::keeper::SnapshotFiles;
+use crate::lock::DirectoryLock;
 use crate::segments::Segments;
 use crate::spare::{AHEAD, Spares};
 use crate::superblock::SuperblockFile;
-use crate::trace::Trace;
+use crate::trace::FileEvent;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -23,7 +23,7 @@ use tenure_core::ids::{ClusterId, Incarnation, NodeId, SegmentNo, SnapshotId};
 use tenure_core::replica::record::Recovered;
 use tenure_core::wal::recovery::{Floor, Recovery, Tail};
 use tenure_core::wal::superblock::{self, Durable, Superblock};
-use tenure_core::wal::{Identity, Sizes};
+use tenure_core::wal::{LogIdentity, Sizes};
 
 /// The server to which a data directory belongs.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -36,8 +36,8 @@ pub struct Owner {
 
 impl Owner {
     /// The identity of one data directory of this server. Each directory has its own `incarnation`.
-    pub const fn identity(self, incarnation: Incarnation) -> Identity {
-        Identity {
+    pub const fn identity(self, incarnation: Incarnation) -> LogIdentity {
+        LogIdentity {
             cluster: self.cluster,
             node: self.node,
             incarnation,
@@ -47,11 +47,11 @@ impl Owner {
 
 /// Options for creating and opening a data directory.
 #[derive(Clone, Debug, Default)]
-pub struct Options {
+pub struct DiskOptions {
     /// The sizes of new segments.
     pub sizes: Sizes,
     /// Where to report operations on files. The receiver must read them while the disk is used.
-    pub trace: Option<SyncSender<Trace>>,
+    pub trace: Option<SyncSender<FileEvent>>,
     /// The wall clock at this start, which tells it from other starts with the same data. Zero if
     /// the time is unknown.
     pub since_1970: Duration,
@@ -74,7 +74,7 @@ impl Disk {
         }
         let file = SuperblockFile::open(&dir.join(SUPERBLOCK), Files::default())?;
         let found = file.read(dir, Duration::ZERO)?;
-        let Identity { cluster, node, .. } = found.superblock().identity;
+        let LogIdentity { cluster, node, .. } = found.superblock().identity;
         Ok(Some(Owner { cluster, node }))
     }
 
@@ -86,15 +86,15 @@ impl Disk {
     /// The directory has data already, another process creates it, or a system call failed.
     pub fn format(
         dir: &Path,
-        identity: Identity,
+        identity: LogIdentity,
         config: Bytes,
-        options: &Options,
+        options: &DiskOptions,
     ) -> Result<(), DiskError> {
         let files = Files::new(options.trace.clone());
         let segments = Segments::of(dir, files.clone());
         let made = fs::create_dir_all(segments.folder());
         made.map_err(DiskError::io("made", segments.folder()))?;
-        let _lock = Lock::take(dir)?;
+        let _lock = DirectoryLock::take(dir)?;
         if Self::is_formatted(dir) {
             return Err(DiskError::AlreadyFormatted(dir.to_owned()));
         }
@@ -128,7 +128,7 @@ impl Disk {
     pub fn open(
         dir: &Path,
         owner: Owner,
-        options: Options,
+        options: DiskOptions,
     ) -> Result<(Self, Recovered), DiskError> {
         let mut opening = Opening::begin(dir, owner, options)?;
         opening.read_snapshot(|_| Ok(()))?;
@@ -141,13 +141,13 @@ impl Disk {
 /// newest snapshot. The log above the snapshot is read afterwards, or at the same time.
 pub struct Opening {
     dir: PathBuf,
-    lock: Arc<Lock>,
-    options: Options,
+    lock: Arc<DirectoryLock>,
+    options: DiskOptions,
     segments: Segments,
     file: SuperblockFile,
     superblock: Durable,
     shared: Arc<DiskState>,
-    keeper: Keeper,
+    keeper: SnapshotFiles,
     newest: Option<SnapshotId>,
     /// The log above the newest snapshot, if it was already read.
     log: Option<Result<Tail, DiskError>>,
@@ -160,17 +160,17 @@ impl Opening {
     ///
     /// The directory is in use, belongs to another server, or has no valid superblock; or a system
     /// call failed.
-    pub fn begin(dir: &Path, owner: Owner, options: Options) -> Result<Self, DiskError> {
+    pub fn begin(dir: &Path, owner: Owner, options: DiskOptions) -> Result<Self, DiskError> {
         let files = Files::new(options.trace.clone());
         let segments = Segments::of(dir, files.clone());
         check_formatted(dir, &segments)?;
-        let lock = Arc::new(Lock::take(dir)?);
+        let lock = Arc::new(DirectoryLock::take(dir)?);
         let file = SuperblockFile::open(&dir.join(SUPERBLOCK), files.clone())?;
         let pending = file.read(dir, options.since_1970)?;
         check_owner(dir, owner, pending.superblock().identity)?;
         let superblock = file.write(pending)?;
         let shared = Arc::new(DiskState::default());
-        let keeper = Keeper::open(dir, owner.cluster, files, shared.clone(), lock.clone())?;
+        let keeper = SnapshotFiles::open(dir, owner.cluster, files, shared.clone(), lock.clone())?;
         let newest = keeper.named()?.first().copied();
         Ok(Self {
             dir: dir.to_owned(),
@@ -260,7 +260,7 @@ impl Opening {
     /// # Errors
     ///
     /// The log begins above the snapshot, or is damaged; or a system call failed.
-    pub fn finish(mut self) -> Result<(Disk, Keeper, Recovered), DiskError> {
+    pub fn finish(mut self) -> Result<(Disk, SnapshotFiles, Recovered), DiskError> {
         let whole = self.newest.filter(|id| self.keeper.is_whole(*id));
         // Fails if no snapshot covers the removed part of the log, even if the log was read.
         let recovery = self.recovery_above(whole)?;
@@ -310,7 +310,7 @@ fn check_formatted(dir: &Path, segments: &Segments) -> Result<(), DiskError> {
 }
 
 /// Checks that the directory belongs to this server.
-fn check_owner(dir: &Path, owner: Owner, found: Identity) -> Result<(), DiskError> {
+fn check_owner(dir: &Path, owner: Owner, found: LogIdentity) -> Result<(), DiskError> {
     if found.cluster != owner.cluster {
         return Err(DiskError::OtherCluster {
             dir: dir.to_owned(),

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 /// An operation on a file.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Trace {
+pub enum FileEvent {
     /// A group was stored into the active segment: first the bytes from 8 to the end, then those
     /// from 0 to 7.
     Stored {

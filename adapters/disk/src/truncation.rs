@@ -39,7 +39,7 @@ impl Disk {
     /// in the superblock. From then on those segments are not read any more. Returns `None` if
     /// nothing would change, or while another truncation is under way.
     ///
-    /// Pass the result to [`crate::Keeper::truncate`], and then to [`Disk::end_truncate`]. Until
+    /// Pass the result to [`crate::SnapshotFiles::truncate`], and then to [`Disk::end_truncate`]. Until
     /// then the superblock can't change.
     ///
     /// # Panics

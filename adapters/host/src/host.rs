@@ -103,7 +103,7 @@ pub struct Status {
 
 /// The options of a host.
 #[derive(Debug)]
-pub struct Options {
+pub struct HostOptions {
     /// This server's number. [`Status::leader`] has it while this server leads.
     pub me: NodeId,
     /// The thread on which the log is synced.
@@ -167,7 +167,7 @@ pub struct Host<N, L: Log, P> {
 
 impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
     /// A host that runs `node` with `log`.
-    pub fn new(node: N, log: L, peers: P, inbox: Inbox, options: Options) -> Self {
+    pub fn new(node: N, log: L, peers: P, inbox: Inbox, options: HostOptions) -> Self {
         let metrics = options.metrics;
         Self {
             me: options.me,

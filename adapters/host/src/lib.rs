@@ -25,7 +25,7 @@ mod seldom;
 mod snapshots;
 mod syncer;
 
-pub use host::{Host, HostError, Options, Status, Steps};
+pub use host::{Host, HostError, HostOptions, Status, Steps};
 pub use log::{Appended, Group, Keeper, Kept, Log};
 pub use metrics::Metrics;
 pub use node_sender::{Age, Conn, Full, LogInstant, NodeSender, Replies, Stopped};

@@ -27,7 +27,7 @@ mod syncs;
 mod zones;
 
 use contention::Contention;
-pub use refused::{Refusal, RefusedConnections};
+pub use refused::{ConnectionRefusal, RefusedConnections};
 pub(crate) use syncs::Syncs;
 use zones::Zones;
 

@@ -5,7 +5,7 @@ mod keeping;
 mod leaving;
 
 use crate::{
-    Appended, Conn, Group, Host, HostError, Log, Metrics, NodeSender, Options, Peers, Replies,
+    Appended, Conn, Group, Host, HostError, HostOptions, Log, Metrics, NodeSender, Peers, Replies,
     Steps, SyncMode,
 };
 use std::io;
@@ -318,7 +318,7 @@ pub(crate) fn start_with(
         log,
         words,
         inbox,
-        Options {
+        HostOptions {
             me,
             sync,
             metrics: Metrics::default(),

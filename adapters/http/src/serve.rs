@@ -19,7 +19,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tenure_host::metrics::Refusal;
+use tenure_host::metrics::ConnectionRefusal;
 use tenure_host::{NodeSender, Published, Stopped};
 use tenure_rt::connection_limit::{ConnectionLimit, ConnectionPermit};
 use tenure_rt::net::{Dialer, Incoming, Listener, is_local};
@@ -130,7 +130,7 @@ pub async fn serve(listener: Listener, served: Served) -> Result<(), ServeError>
             accepted = listener.accept() => accepted,
         };
         let Some(place) = places.take() else {
-            refused.count(Refusal::HttpFull);
+            refused.count(ConnectionRefusal::HttpFull);
             tracing::warn!(%from, "the limit of {max} HTTP clients is reached: refusing a new connection");
             answer_once((incoming, from), &full, for_the_rest.take());
             continue;
@@ -138,7 +138,7 @@ pub async fn serve(listener: Listener, served: Served) -> Result<(), ServeError>
         let (routes, refused) = (routes.clone(), refused.clone());
         drop(spawn(async move {
             if !greeted(incoming, from, routes).await {
-                refused.count(Refusal::HttpGarbage);
+                refused.count(ConnectionRefusal::HttpGarbage);
             }
             drop(place);
         }));

@@ -1,7 +1,9 @@
 //! TCP connections. No other module uses a socket of the runtime.
 
 use crate::clock;
-use crate::tls::{Acceptor, AuthorityId, Connector, PeerIdentity, TlsStream, User, speaks_no_tls};
+use crate::tls::{
+    AuthorityId, Connector, PeerIdentity, TlsAcceptor, TlsStream, User, speaks_no_tls,
+};
 use bytes::{Buf, BytesMut};
 use std::future::poll_fn;
 use std::io;
@@ -37,20 +39,20 @@ const PROBE_EVERY: Duration = Duration::from_secs(3);
 pub struct Listener {
     inner: TcpListener,
     /// Makes the TLS handshake with clients. None if this port has no TLS.
-    tls: Option<Acceptor>,
+    tls: Option<TlsAcceptor>,
 }
 
 /// An accepted connection before the handshake.
 pub struct Incoming {
     inner: TcpStream,
-    tls: Option<Acceptor>,
+    tls: Option<TlsAcceptor>,
 }
 
 impl Incoming {
     /// Restricts the connection to a single answer over HTTP/1.1.
     #[must_use]
     pub fn for_one_answer(self) -> Self {
-        let tls = self.tls.as_ref().map(Acceptor::for_one_answer);
+        let tls = self.tls.as_ref().map(TlsAcceptor::for_one_answer);
         Self { tls, ..self }
     }
 
@@ -81,7 +83,7 @@ impl Listener {
 
     /// Uses TLS at this port from now on.
     #[must_use]
-    pub fn with_tls(self, tls: Option<Acceptor>) -> Self {
+    pub fn with_tls(self, tls: Option<TlsAcceptor>) -> Self {
         Self { tls, ..self }
     }
 

@@ -56,9 +56,9 @@ fn algorithms() -> &'static WebPkiSupportedAlgorithms {
 
 /// The certificate of this process, which is renewed before it expires.
 #[derive(Clone, Debug)]
-pub struct Identity(Arc<RenewingCertificate>);
+pub struct OwnCertificate(Arc<RenewingCertificate>);
 
-impl Identity {
+impl OwnCertificate {
     /// The identity of a server of the cluster. `hosts` are names and addresses that other clients
     /// may use for it.
     ///
@@ -86,7 +86,7 @@ impl Identity {
 /// one of the cluster's authority. All others get the operator's certificate, if there is one.
 #[derive(Debug)]
 struct Certificates {
-    own: Identity,
+    own: OwnCertificate,
     given: Given,
 }
 
@@ -98,7 +98,7 @@ impl ResolvesServerCert for Certificates {
     }
 }
 
-impl ResolvesClientCert for Identity {
+impl ResolvesClientCert for OwnCertificate {
     fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         Some(self.0.now())
     }
@@ -121,16 +121,16 @@ pub enum Port {
 
 /// Makes the server's part of handshakes.
 #[derive(Clone)]
-pub struct Acceptor {
+pub struct TlsAcceptor {
     config: Arc<ServerConfig>,
     judge: Judge,
     port: Port,
 }
 
-impl Acceptor {
+impl TlsAcceptor {
     /// For a port of this server. `given` contains the certificates that an operator provided
     /// besides the server's own.
-    pub fn new(server: &Identity, given: &Given, port: Port) -> Self {
+    pub fn new(server: &OwnCertificate, given: &Given, port: Port) -> Self {
         let authorities = server.0.authorities.clone();
         let clients = Clients {
             believed: Believed::Own(authorities.clone()),
@@ -186,7 +186,7 @@ impl Debug for Connector {
 impl Connector {
     /// Connects to servers of the cluster with this authority, as `me`. Without that, the client
     /// does not authenticate by a certificate.
-    pub fn new(authority: AuthorityId, me: Option<&Identity>) -> Self {
+    pub fn new(authority: AuthorityId, me: Option<&OwnCertificate>) -> Self {
         let config = Self::to(Believed::Named(authority));
         Self::of(match me {
             Some(me) => config.with_client_cert_resolver(Arc::new(me.clone())),
@@ -196,7 +196,7 @@ impl Connector {
 
     /// Connects to servers of the cluster that `me` belongs to. During a rotation of the token key
     /// both authorities are accepted.
-    pub fn within(me: &Identity) -> Self {
+    pub fn within(me: &OwnCertificate) -> Self {
         let authorities = me.0.authorities.clone();
         let config = Self::to(Believed::Own(authorities.clone()));
         let given = Given::default();

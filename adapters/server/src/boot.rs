@@ -9,17 +9,17 @@ use tenure_core::machine::{Form, Limits};
 use tenure_core::node::snapshots::Restored;
 use tenure_core::replica::record::Recovered;
 use tenure_core::wal::superblock::Superblock;
-use tenure_disk::{Disk, DiskError, Keeper, Opening, Options, Owner};
+use tenure_disk::{Disk, DiskError, DiskOptions, Opening, Owner, SnapshotFiles};
 use tenure_rt::clock;
 
 /// An open data directory, with the state that its log and its newest snapshot hold.
-type Opened = (Disk, Keeper, Recovered, Option<Restored>);
+type Opened = (Disk, SnapshotFiles, Recovered, Option<Restored>);
 
 /// Opens the data directory, which must belong to this owner.
 pub(crate) fn open(dir: &Path, owner: Owner, seed: Seed) -> Result<Opened, StartError> {
-    let options = Options {
+    let options = DiskOptions {
         since_1970: clock::since_1970(),
-        ..Options::default()
+        ..DiskOptions::default()
     };
     let mut opening = Opening::begin(dir, owner, options)?;
     let newest = opening.newest().map(tracing::field::display);

@@ -9,13 +9,13 @@ use crate::join;
 use crate::key::{self, TokenKeyError};
 use crate::members_file;
 use crate::server::StartError;
-use crate::settings::{Origin, Settings, TokenKey};
+use crate::settings::{ClusterSource, Settings, TokenKey};
 use std::io;
 use tenure_core::bootstrap::Bootstrap;
 use tenure_core::config::{Config, Member, Shared};
 use tenure_core::ids::{ClusterId, Incarnation, NodeId};
 use tenure_core::node::Secrets;
-use tenure_disk::{Disk, Lock, Options, Owner};
+use tenure_disk::{DirectoryLock, Disk, DiskOptions, Owner};
 use tenure_rt::net::{Dialer, Listener};
 use tenure_rt::select;
 use tenure_rt::sync::watch;
@@ -40,30 +40,32 @@ pub(crate) async fn owner(
     if let Some(owner) = Disk::owner(dir)? {
         founding_file::remove(dir);
         return match &settings.origin {
-            Origin::Bootstrap(_) => Err(StartError::NotEmpty(dir.clone())),
-            Origin::Listed(config) | Origin::Dev(config) => Ok(Owner {
+            ClusterSource::Bootstrap(_) => Err(StartError::NotEmpty(dir.clone())),
+            ClusterSource::Listed(config) | ClusterSource::Dev(config) => Ok(Owner {
                 cluster: config.cluster(),
                 node: config.me(),
             }),
-            Origin::Join(_) | Origin::Remembered => Ok(owner),
+            ClusterSource::Join(_) | ClusterSource::Remembered => Ok(owner),
         };
     }
     let (node, genesis, incarnation) = match &settings.origin {
-        Origin::Listed(config) | Origin::Dev(config) if config.members().len() > 1 => {
+        ClusterSource::Listed(config) | ClusterSource::Dev(config)
+            if config.members().len() > 1 =>
+        {
             let incarnation = found_together(settings, config, lobby).await?;
             (config.me(), config.shared().clone(), incarnation)
         }
         // The server's disk may have been lost. Then no other server could say that the cluster
         // exists already.
-        Origin::Listed(_) => return Err(StartError::Alone(dir.clone())),
-        Origin::Bootstrap(Some(config)) | Origin::Dev(config) => {
+        ClusterSource::Listed(_) => return Err(StartError::Alone(dir.clone())),
+        ClusterSource::Bootstrap(Some(config)) | ClusterSource::Dev(config) => {
             (config.me(), config.shared().clone(), draw()?)
         }
-        Origin::Bootstrap(None) => {
+        ClusterSource::Bootstrap(None) => {
             let (node, genesis) = found_alone(&settings.member)?;
             (node, genesis, draw()?)
         }
-        Origin::Join(how) => {
+        ClusterSource::Join(how) => {
             let ours = known_key(settings)?;
             let joined = join::join(how, &settings.member, ours.as_ref()).await?;
             if let (None, Some(told), TokenKey::Own(path)) =
@@ -74,12 +76,12 @@ pub(crate) async fn owner(
             members_file::save(dir, &joined.config);
             (joined.node, joined.genesis, draw()?)
         }
-        Origin::Remembered => return Err(StartError::Empty(dir.clone())),
+        ClusterSource::Remembered => return Err(StartError::Empty(dir.clone())),
     };
     let cluster = genesis.cluster();
     let owner = Owner { cluster, node };
     let identity = owner.identity(incarnation);
-    Disk::format(dir, identity, genesis.encode(), &Options::default())?;
+    Disk::format(dir, identity, genesis.encode(), &DiskOptions::default())?;
     founding_file::remove(dir);
     Ok(owner)
 }
@@ -104,7 +106,7 @@ async fn found_together(
     key::load(&settings.token_key)?;
     let dir = &settings.data;
     std::fs::create_dir_all(dir)?;
-    let lock = Lock::take(dir)?;
+    let lock = DirectoryLock::take(dir)?;
     let kept = founding_file::load(dir)?;
     let founding = Bootstrap::begin(config.clone(), kept, draw()?)?;
     let incarnation = founding.record().incarnation;

@@ -4,7 +4,7 @@
 use crate::files;
 use std::io;
 use std::path::Path;
-use tenure_core::bootstrap::Record;
+use tenure_core::bootstrap::BootstrapRecord;
 
 const NAME: &str = "founding";
 const UNFINISHED: &str = "founding.new";
@@ -14,17 +14,17 @@ const UNFINISHED: &str = "founding.new";
 /// # Errors
 ///
 /// The file exists but is damaged. It may have contained a promise of this server.
-pub(crate) fn load(dir: &Path) -> io::Result<Option<Record>> {
+pub(crate) fn load(dir: &Path) -> io::Result<Option<BootstrapRecord>> {
     let path = dir.join(NAME);
     let load = || {
-        let record = files::read(&path)?.map(|bytes| Record::parse(&bytes));
+        let record = files::read(&path)?.map(|bytes| BootstrapRecord::parse(&bytes));
         record.transpose().map_err(io::Error::other)
     };
     load().map_err(|error| io::Error::other(format!("{}: {error}", path.display())))
 }
 
 /// Stores a record. It is durable when the function returns.
-pub(crate) fn keep(dir: &Path, record: &Record) -> io::Result<()> {
+pub(crate) fn keep(dir: &Path, record: &BootstrapRecord) -> io::Result<()> {
     files::replace(dir, NAME, &record.encode())
 }
 
@@ -43,7 +43,7 @@ pub(crate) fn remove(dir: &Path) {
 #[cfg(test)]
 mod tests {
     use super::{NAME, keep, load, remove};
-    use tenure_core::bootstrap::{Founders, Record};
+    use tenure_core::bootstrap::{BootstrapRecord, Founders};
     use tenure_core::ids::{Incarnation, NodeId};
 
     #[test]
@@ -51,14 +51,14 @@ mod tests {
         let folder = tempfile::tempdir().expect("there is room");
         let dir = folder.path();
         assert_eq!(load(dir).expect("nothing was"), None);
-        let alone = Record {
+        let alone = BootstrapRecord {
             list: 7,
             incarnation: Incarnation::new(8),
             agreed: None,
         };
         let pair = (NodeId::new(1), Incarnation::new(8));
         let founders = Founders::try_from(vec![pair]).expect("they are in order");
-        let agreed = Record {
+        let agreed = BootstrapRecord {
             agreed: Some(founders),
             ..alone.clone()
         };

@@ -177,7 +177,7 @@ mod tests {
     use std::time::Duration;
     use tenure_core::node::Secrets;
     use tenure_rt::net::{Dialer, Listener, OnLoopback, Stream};
-    use tenure_rt::tls::{Acceptor, Authorities, Connector, Given, Identity, Port};
+    use tenure_rt::tls::{Authorities, Connector, Given, OwnCertificate, Port, TlsAcceptor};
     use tenure_rt::{block_on, spawn};
 
     /// A certificate for this test. It protects nothing.
@@ -225,10 +225,10 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
     /// Both ends of a connection to a server with these certificates.
     async fn connect(given: &Given) -> [Stream; 2] {
         let authorities = Authorities::of(&Secrets::new([7; 32])).expect("the key is good");
-        let server = Identity::server(&authorities, Vec::new()).expect("the key is good");
+        let server = OwnCertificate::server(&authorities, Vec::new()).expect("the key is good");
         let any = ([127, 0, 0, 1], 0).into();
         let listener = Listener::bind(any).await.expect("a port is free");
-        let listener = listener.with_tls(Some(Acceptor::new(&server, given, Port::Http)));
+        let listener = listener.with_tls(Some(TlsAcceptor::new(&server, given, Port::Http)));
         let address = listener.local_addr().expect("it listens");
         let dialer = Dialer::with(Connector::new(authorities.id(), None), OnLoopback::Tls);
         let dialed = spawn(async move { dialer.connect(address).await });

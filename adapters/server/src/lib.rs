@@ -23,7 +23,7 @@ pub use given::GivenFileError;
 pub use join::{JoinError, invitation};
 pub use root::{RootAccess, RootError};
 pub use server::{Server, StartError};
-pub use settings::{Join, JoinCredential, Origin, Settings, SettingsError, TokenKey};
+pub use settings::{ClusterSource, Join, JoinCredential, Settings, SettingsError, TokenKey};
 pub use tenure_disk::{Counters, Counting};
 pub use tenure_host::{HostError, Status};
 pub use tenure_http::ask;

@@ -11,17 +11,17 @@ use tenure_core::node::input::Space;
 use tenure_core::node::output::Received;
 use tenure_core::replica::record::Record;
 use tenure_core::wal::writer::AppendError;
-use tenure_disk::{Disk, DiskError, Sealed, Truncation};
+use tenure_disk::{Disk, DiskError, Sealed, SnapshotFiles, Truncation};
 use tenure_host::{Appended, Group, Keeper, Kept, Log};
 
 /// The log in a data directory. It also has the snapshots until the host takes those.
 pub(crate) struct FileLog {
     disk: Disk,
-    snapshots: Option<tenure_disk::Keeper>,
+    snapshots: Option<SnapshotFiles>,
 }
 
 impl FileLog {
-    pub(crate) const fn new(disk: Disk, keeper: tenure_disk::Keeper) -> Self {
+    pub(crate) const fn new(disk: Disk, keeper: SnapshotFiles) -> Self {
         let snapshots = Some(keeper);
         Self { disk, snapshots }
     }
@@ -29,7 +29,7 @@ impl FileLog {
 
 /// The snapshots in a data directory.
 struct FileKeeper {
-    files: tenure_disk::Keeper,
+    files: SnapshotFiles,
     /// Restores a peer's snapshot while it is written.
     restoring: Option<Restore>,
 }

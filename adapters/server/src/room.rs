@@ -2,7 +2,7 @@
 
 use prometheus::{IntGauge, IntGaugeVec, Opts, Registry};
 use std::path::PathBuf;
-use tenure_disk::Used;
+use tenure_disk::DiskUsage;
 use tenure_host::metrics::{VALID, as_gauge, shown_fresh};
 
 /// Registers the metrics of the data directory `data`.
@@ -13,7 +13,7 @@ pub(crate) fn show(registry: &Registry, data: PathBuf) {
     let help = "Free space on the disk of the data directory.";
     let free = IntGauge::new("tenure_disk_free_bytes", help).expect(VALID);
     let metrics = vec![Box::new(parts.clone()) as _, Box::new(free.clone()) as _];
-    shown_fresh(registry, metrics, move || match Used::in_dir(&data) {
+    shown_fresh(registry, metrics, move || match DiskUsage::in_dir(&data) {
         Ok(used) => {
             free.set(as_gauge(used.free));
             for (part, bytes) in [("log", used.log), ("snapshots", used.snapshots)] {

@@ -7,7 +7,7 @@ use crate::settings::{Settings, SettingsError, TokenKey};
 use std::path::{Path, PathBuf};
 use tenure_core::config::{Member, Shared};
 use tenure_rt::net::{Dialer, OnLoopback};
-use tenure_rt::tls::{Authorities, Connector, Identity, IssueError};
+use tenure_rt::tls::{Authorities, Connector, IssueError, OwnCertificate};
 
 /// Why a path gives no such access.
 #[derive(Debug, thiserror::Error)]
@@ -61,7 +61,7 @@ impl RootAccess {
             }
         };
         let authorities = Authorities::of(&key::load(&token_key)?)?;
-        let root = Identity::root(&authorities)?;
+        let root = OwnCertificate::root(&authorities)?;
         Ok(Self {
             dialer: Dialer::with(Connector::within(&root), OnLoopback::Either),
             authorities: authorities.ids().iter().map(ToString::to_string).collect(),

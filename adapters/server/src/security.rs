@@ -7,13 +7,15 @@ use tenure_core::node::Secrets;
 use tenure_core::values::Address;
 use tenure_http::{Keyring, Secure};
 use tenure_rt::net::{Dialer, OnLoopback};
-use tenure_rt::tls::{Acceptor, Authorities, Connector, Given, Identity, IssueError, Port};
+use tenure_rt::tls::{
+    Authorities, Connector, Given, IssueError, OwnCertificate, Port, TlsAcceptor,
+};
 
 /// The TLS data of one server.
 #[derive(Clone)]
 pub(crate) struct Security {
     authorities: Authorities,
-    server: Identity,
+    server: OwnCertificate,
     /// The certificates that an operator provided.
     given: Given,
     /// Whether this server's own ports use TLS.
@@ -36,7 +38,7 @@ impl Security {
         let hosts = hosts.into_iter().flatten().filter(|host| host.is_ascii());
         let hosts = hosts.chain(given.names()).collect();
         Ok(Self {
-            server: Identity::server(&authorities, hosts)?,
+            server: OwnCertificate::server(&authorities, hosts)?,
             authorities,
             given,
             speaks_tls,
@@ -44,8 +46,8 @@ impl Security {
     }
 
     /// Makes the handshakes at this port. None if the port does not use TLS.
-    pub(crate) fn acceptor(&self, port: Port) -> Option<Acceptor> {
-        let acceptor = || Acceptor::new(&self.server, &self.given, port);
+    pub(crate) fn acceptor(&self, port: Port) -> Option<TlsAcceptor> {
+        let acceptor = || TlsAcceptor::new(&self.server, &self.given, port);
         self.speaks_tls.then(acceptor)
     }
 

@@ -11,7 +11,7 @@ use crate::messages;
 use crate::room;
 use crate::rotation::{self, Rotation};
 use crate::security::Security;
-use crate::settings::{Join, Origin, Settings};
+use crate::settings::{ClusterSource, Join, Settings};
 use crate::web::{Serving, Web};
 use prometheus::Registry;
 use std::io;
@@ -25,7 +25,7 @@ use tenure_core::values::Address;
 use tenure_core::wire::peer::PeerHandshake;
 use tenure_disk::{Counting, Disk, Owner};
 use tenure_host::metrics::shown;
-use tenure_host::{Host, HostError, Metrics, NodeSender, Options, Published, Status, SyncMode};
+use tenure_host::{Host, HostError, HostOptions, Metrics, NodeSender, Published, Status, SyncMode};
 use tenure_http::Served;
 use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::net::{Dialer, Listener, is_local, resolve};
@@ -176,8 +176,8 @@ impl Server {
     }
 }
 
-fn options(config: &Config, metrics: Metrics) -> Options {
-    Options {
+fn options(config: &Config, metrics: Metrics) -> HostOptions {
+    HostOptions {
         me: config.me(),
         sync: SyncMode::Adaptive,
         metrics,
@@ -261,7 +261,7 @@ fn find_members(
     (dialer, finder): (Dialer, Finder),
     status: watch::Receiver<Status>,
 ) {
-    if let Origin::Join(Join { addresses, .. }) = &settings.origin {
+    if let ClusterSource::Join(Join { addresses, .. }) = &settings.origin {
         let at = (dialer, addresses.clone());
         drop(spawn(find::members(at, finder, status)));
     }

@@ -32,7 +32,7 @@ mod names;
 mod origin;
 
 pub use names::host_name;
-pub use origin::{Join, JoinCredential, Origin, TokenKey};
+pub use origin::{ClusterSource, Join, JoinCredential, TokenKey};
 
 /// The default HTTP port of a development server. The port for native clients is one higher, and
 /// that for peers two higher.
@@ -58,7 +58,7 @@ impl SettingsError {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Settings {
     /// How this server gets its cluster at its first start.
-    pub origin: Origin,
+    pub origin: ClusterSource,
     /// The addresses of this server. Its number is zero if only the data directory or the answer to
     /// its join contains it.
     pub member: Member,
@@ -139,7 +139,12 @@ impl Settings {
     }
 
     /// Settings with the default of each further field.
-    const fn new(origin: Origin, member: Member, data: PathBuf, token_key: TokenKey) -> Self {
+    const fn new(
+        origin: ClusterSource,
+        member: Member,
+        data: PathBuf,
+        token_key: TokenKey,
+    ) -> Self {
         Self {
             origin,
             member,
@@ -159,20 +164,20 @@ impl Settings {
     ///
     /// The settings already say something else about the cluster. The text explains it.
     pub fn bootstrap(&mut self) -> Result<(), &'static str> {
-        self.origin = Origin::Bootstrap(match &self.origin {
-            Origin::Listed(config) if config.members().len() == 1 => Some(config.clone()),
-            Origin::Listed(_) | Origin::Dev(_) => {
+        self.origin = ClusterSource::Bootstrap(match &self.origin {
+            ClusterSource::Listed(config) if config.members().len() == 1 => Some(config.clone()),
+            ClusterSource::Listed(_) | ClusterSource::Dev(_) => {
                 return Err(
                     "--bootstrap is for a single server: several `[members]` create the cluster together without it",
                 );
             }
-            Origin::Join(_) => {
+            ClusterSource::Join(_) => {
                 return Err(
                     "--bootstrap creates a cluster, and `[join]` joins an existing one: use only one of them",
                 );
             }
-            Origin::Remembered => None,
-            Origin::Bootstrap(_) => return Ok(()),
+            ClusterSource::Remembered => None,
+            ClusterSource::Bootstrap(_) => return Ok(()),
         });
         Ok(())
     }
@@ -186,7 +191,7 @@ impl Settings {
     /// The address is not suitable. The text says why.
     pub fn at(
         (listen, advertise): (&Address, Option<&str>),
-        origin: Origin,
+        origin: ClusterSource,
         data: PathBuf,
         token_key: TokenKey,
     ) -> Result<Self, String> {
@@ -253,15 +258,22 @@ impl Settings {
         let shared = |path: &Path| TokenKey::Shared(path.to_owned());
         let config = config.expect("one to nine members, and this is one of them");
         let (member, token_key) = (own_line(&config), token_key.map_or_else(own, shared));
-        Self::new(Origin::Dev(config.into()), member, data.into(), token_key)
+        Self::new(
+            ClusterSource::Dev(config.into()),
+            member,
+            data.into(),
+            token_key,
+        )
     }
 
     /// The settings for the next start of this server, which has data by then.
     #[must_use]
     pub fn again(self) -> Self {
         let origin = match self.origin {
-            Origin::Listed(_) | Origin::Dev(_) | Origin::Join(_) => self.origin,
-            Origin::Bootstrap(_) | Origin::Remembered => Origin::Remembered,
+            ClusterSource::Listed(_) | ClusterSource::Dev(_) | ClusterSource::Join(_) => {
+                self.origin
+            }
+            ClusterSource::Bootstrap(_) | ClusterSource::Remembered => ClusterSource::Remembered,
         };
         Self { origin, ..self }
     }
@@ -285,13 +297,13 @@ impl SettingsFile {
         }
         let token_key = match (&self.token_key, &origin) {
             (Some(file), _) => TokenKey::Shared(beside(folder, "token_key", file)?),
-            (None, Origin::Listed(config)) if config.members().len() > 1 => {
+            (None, ClusterSource::Listed(config)) if config.members().len() > 1 => {
                 let message = "several members need one `token_key` file, the same for all of \
                                them: create it with `tenure token-key FILE`";
                 return Err(message.into());
             }
             // The server that founded the cluster made its key itself.
-            (None, Origin::Join(join)) if join.needs_key(&data) => {
+            (None, ClusterSource::Join(join)) if join.needs_key(&data) => {
                 return Err(JoinError::NoKey.to_string());
             }
             (None, _) => TokenKey::own(&data),
@@ -312,12 +324,12 @@ impl SettingsFile {
         Ok(settings)
     }
 
-    fn origin(&self, folder: &Path) -> Result<(Origin, Member), String> {
+    fn origin(&self, folder: &Path) -> Result<(ClusterSource, Member), String> {
         match (&self.members, &self.listen, &self.join) {
             (Some(members), None, None) => {
                 let config = self.config(members, folder)?;
                 let member = own_line(&config);
-                Ok((Origin::Listed(Box::new(config)), member))
+                Ok((ClusterSource::Listed(Box::new(config)), member))
             }
             (None, Some(listen), join) => {
                 if self.cluster.is_some() || self.id.is_some() {
@@ -327,7 +339,7 @@ impl SettingsFile {
                 }
                 let member = listen.member(NodeId::new(0), "listen")?;
                 let join = join.as_ref().map(|join| join.check(folder)).transpose()?;
-                Ok((join.map_or(Origin::Remembered, Origin::Join), member))
+                Ok((join.map_or(ClusterSource::Remembered, ClusterSource::Join), member))
             }
             (None, None, _) => Err("`[listen]` is missing: the addresses of this server; or list all `[members]` of a new cluster".into()),
             (Some(_), _, _) => Err("`[members]` creates a cluster, and can't be used with `[listen]` or `[join]`".into()),

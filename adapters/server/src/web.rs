@@ -8,7 +8,7 @@ use std::time::Duration;
 use tenure_http::{ServeError, Served};
 use tenure_rt::net::Listener;
 use tenure_rt::sync::{oneshot, watch};
-use tenure_rt::tls::Acceptor;
+use tenure_rt::tls::TlsAcceptor;
 use tenure_rt::{block_on, clock, select, spawn};
 
 /// How long clients may take to receive their last answers when the server stops.
@@ -18,7 +18,7 @@ const LAST_WORD_PATIENCE: Duration = Duration::from_secs(1);
 type HttpTasks = (Served, Rotation);
 
 /// How to make handshakes: with TLS or without. None until this is known.
-type Greeting = Option<Option<Acceptor>>;
+type Greeting = Option<Option<TlsAcceptor>>;
 
 /// An HTTP listener before the server is ready.
 pub(crate) struct Web {
@@ -68,7 +68,7 @@ impl Web {
     }
 
     /// Makes handshakes from now on, with TLS if there is an acceptor.
-    pub(crate) fn greeting(self, acceptor: Option<Acceptor>) -> Self {
+    pub(crate) fn greeting(self, acceptor: Option<TlsAcceptor>) -> Self {
         self.greets.send_replace(Some(acceptor));
         self
     }

@@ -11,7 +11,7 @@ use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenure_core::bootstrap::{
-    Bootstrap, BootstrapMessage, Founders, Obstacle, Record, Stage, Step,
+    Bootstrap, BootstrapMessage, BootstrapRecord, BootstrapStage, BootstrapStep, Founders, Obstacle,
 };
 use tenure_core::config::Config;
 use tenure_core::ids::{Incarnation, NodeId};
@@ -63,7 +63,7 @@ pub enum FoundingError {
 pub async fn found(
     (listener, dialer): (&Listener, Dialer),
     founding: Bootstrap,
-    mut keep: impl FnMut(&Record) -> io::Result<()>,
+    mut keep: impl FnMut(&BootstrapRecord) -> io::Result<()>,
     waits: &watch::Sender<String>,
 ) -> Result<Founders, FoundingError> {
     // The record must be durable before the first message.
@@ -109,7 +109,7 @@ const fn is_final(refusal: &HelloRefusal) -> bool {
 struct FoundingState {
     founding: Mutex<Bootstrap>,
     /// The state of each member when it last asked this server.
-    heard: Mutex<BTreeMap<NodeId, (Incarnation, Stage)>>,
+    heard: Mutex<BTreeMap<NodeId, (Incarnation, BootstrapStage)>>,
     dialer: Dialer,
     /// Notified when the state of a member has changed, so that all are asked again.
     news: Notify,
@@ -119,7 +119,7 @@ impl FoundingState {
     /// Asks all members, round by round, until all agree.
     async fn seek(
         &self,
-        keep: &mut impl FnMut(&Record) -> io::Result<()>,
+        keep: &mut impl FnMut(&BootstrapRecord) -> io::Result<()>,
         waits: &watch::Sender<String>,
     ) -> Result<Founders, FoundingError> {
         let mut teller = WaitReporter {
@@ -132,12 +132,12 @@ impl FoundingState {
             let FoundingPoll { answers, refusals } = self.ask_all().await?;
             let step = lock(&self.founding).judge(&answers);
             match step {
-                Step::Keep(record) => {
+                BootstrapStep::Keep(record) => {
                     keep(&record)?;
                     lock(&self.founding).kept(record);
                 }
-                Step::Found(founders) => return Ok(founders),
-                Step::Wait(obstacles) => {
+                BootstrapStep::Found(founders) => return Ok(founders),
+                BootstrapStep::Wait(obstacles) => {
                     let config = lock(&self.founding).config().clone();
                     teller.tell(&whom(&config, &obstacles, &refusals));
                     backoff = select! { biased;

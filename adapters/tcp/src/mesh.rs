@@ -16,7 +16,7 @@ use tenure_core::config::Config;
 use tenure_core::ids::{Incarnation, NodeId};
 use tenure_core::replica::message::Message;
 use tenure_core::wire::peer::{self, Body, Header, Hello, HelloRefusal, PeerHandshake};
-use tenure_host::metrics::Refusal;
+use tenure_host::metrics::ConnectionRefusal;
 use tenure_host::{NodeSender, Peers, Published};
 use tenure_rt::duplex::{self, OutputLimits, ReadEnd, WriteEnd};
 use tenure_rt::net::{Dialer, Incoming, Listener, Stream};
@@ -244,7 +244,7 @@ impl MeshState {
             let (incoming, from) = listener.accept().await;
             let (place, was_full) = strangers.admit();
             if was_full {
-                self.sender.refused().count(Refusal::PeersFull);
+                self.sender.refused().count(ConnectionRefusal::PeersFull);
                 tracing::warn!(%from, "too many connections have not sent a hello: closing the oldest");
             }
             let shared = Arc::clone(&self);

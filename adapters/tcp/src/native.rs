@@ -13,7 +13,7 @@ use tenure_core::node::input::{Ask, Request};
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::time::HostTime;
 use tenure_core::wire::client::{Asked, ServerConnection, StreamError};
-use tenure_host::metrics::Refusal;
+use tenure_host::metrics::ConnectionRefusal;
 use tenure_host::{NodeSender, Published, Replies};
 use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::duplex::{self, OutputLimits, ReadEnd, WriteEnd};
@@ -59,7 +59,7 @@ pub(crate) async fn serve_patiently(
             continue;
         }
         let Some(place) = places.take() else {
-            sender.refused().count(Refusal::ClientsFull);
+            sender.refused().count(ConnectionRefusal::ClientsFull);
             let max = places.max();
             tracing::warn!(%from, "the limit of {max} native clients is reached: closing a new connection");
             continue;
@@ -69,7 +69,7 @@ pub(crate) async fn serve_patiently(
             match connection(incoming, from.ip(), (config, sender), patience).await {
                 Ok(()) => {}
                 Err(CloseReason::Stream(error)) => {
-                    refused.count(Refusal::ClientGarbage);
+                    refused.count(ConnectionRefusal::ClientGarbage);
                     tracing::warn!(%from, "closing the connection of a client: {error}");
                 }
                 Err(CloseReason::Io(error)) => {

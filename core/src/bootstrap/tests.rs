@@ -31,7 +31,7 @@ fn founders(pairs: &[(u64, u64)]) -> Founders {
 fn agreed(me: u64, with: &[(u64, u64)]) -> Bootstrap {
     let mut founding = alone(me, 3);
     let record = founding.record().clone();
-    founding.kept(Record {
+    founding.kept(BootstrapRecord {
         agreed: Some(founders(with)),
         ..record
     });
@@ -41,7 +41,7 @@ fn agreed(me: u64, with: &[(u64, u64)]) -> Bootstrap {
 const ALL: [(u64, u64); 3] = [(1, 10), (2, 20), (3, 30)];
 
 /// What server 1 does when servers 2 and 3 send these messages.
-fn judged(one: &Bootstrap, words: &[BootstrapMessage]) -> Step {
+fn judged(one: &Bootstrap, words: &[BootstrapMessage]) -> BootstrapStep {
     let answer = |word: &BootstrapMessage| (word.node, word.clone());
     one.judge(&words.iter().map(answer).collect())
 }
@@ -61,22 +61,25 @@ fn it_agrees_when_all_are_there_and_founds_when_all_agreed() {
     let mut one = alone(1, 3);
     let (two, three) = (alone(2, 3), alone(3, 3));
     let silent = (NodeId::new(3), Obstacle::Silent);
-    assert_eq!(judged(&one, &[word(&two)]), Step::Wait(vec![silent]));
-    let Step::Keep(record) = judged(&one, &[word(&two), word(&three)]) else {
+    assert_eq!(
+        judged(&one, &[word(&two)]),
+        BootstrapStep::Wait(vec![silent])
+    );
+    let BootstrapStep::Keep(record) = judged(&one, &[word(&two), word(&three)]) else {
         panic!("all are there");
     };
     assert_eq!(record.agreed, Some(founders(&ALL)));
     one.kept(record);
     let not_yet = (NodeId::new(3), Obstacle::NotYet);
     let two = agreed(2, &ALL);
-    let wait = Step::Wait(vec![not_yet]);
+    let wait = BootstrapStep::Wait(vec![not_yet]);
     assert_eq!(judged(&one, &[word(&two), word(&three)]), wait);
     let three = agreed(3, &ALL);
-    let found = Step::Found(founders(&ALL));
+    let found = BootstrapStep::Found(founders(&ALL));
     assert_eq!(judged(&one, &[word(&two), word(&three)]), found);
     // A server that crashed between its record and its formatting.
     let founded = changed(&three, |word| {
-        word.stage = Stage::Founded(Incarnation::new(10))
+        word.stage = BootstrapStage::Founded(Incarnation::new(10))
     });
     assert_eq!(judged(&one, &[founded]), found);
 }
@@ -86,7 +89,7 @@ fn who_said_that_it_agreed_may_be_gone_then_and_who_was_alone_may_not() {
     let (two, three) = (agreed(2, &ALL), agreed(3, &ALL));
     let mut one = alone(1, 3);
     one.hear(&word(&three));
-    let silent = Step::Wait(vec![(NodeId::new(3), Obstacle::Silent)]);
+    let silent = BootstrapStep::Wait(vec![(NodeId::new(3), Obstacle::Silent)]);
     assert_eq!(
         judged(&one, &[word(&two)]),
         silent,
@@ -96,27 +99,36 @@ fn who_said_that_it_agreed_may_be_gone_then_and_who_was_alone_may_not() {
     one.hear(&word(&alone(3, 3)));
     assert_eq!(judged(&one, &[word(&two)]), silent);
     one.hear(&word(&three));
-    assert_eq!(judged(&one, &[word(&two)]), Step::Found(founders(&ALL)));
+    assert_eq!(
+        judged(&one, &[word(&two)]),
+        BootstrapStep::Found(founders(&ALL))
+    );
     // Its latest message replaces the earlier one.
     let wiped = changed(&three, |word| word.incarnation = Incarnation::new(31));
-    assert!(matches!(judged(&one, &[word(&two), wiped]), Step::Wait(_)));
+    assert!(matches!(
+        judged(&one, &[word(&two), wiped]),
+        BootstrapStep::Wait(_)
+    ));
 }
 
 #[test]
 fn a_list_of_one_asks_nobody() {
     let mut one = alone(1, 1);
-    let Step::Keep(record) = judged(&one, &[]) else {
+    let BootstrapStep::Keep(record) = judged(&one, &[]) else {
         panic!("nobody else is needed");
     };
     one.kept(record);
-    assert_eq!(judged(&one, &[]), Step::Found(founders(&[(1, 10)])));
+    assert_eq!(
+        judged(&one, &[]),
+        BootstrapStep::Found(founders(&[(1, 10)]))
+    );
 }
 
 #[test]
 fn who_is_not_with_it_is_named_with_the_reason() {
     let (one, two, three) = (alone(1, 3), alone(2, 3), alone(3, 3));
     let why = |one: &Bootstrap, three: BootstrapMessage| match judged(one, &[word(&two), three]) {
-        Step::Wait(obstacles) => obstacles.last().unwrap().1.to_string(),
+        BootstrapStep::Wait(obstacles) => obstacles.last().unwrap().1.to_string(),
         step => panic!("{step:?}"),
     };
     let says = |one: &Bootstrap, three: BootstrapMessage, text: &str| {
@@ -134,7 +146,7 @@ fn who_is_not_with_it_is_named_with_the_reason() {
     says(&one, changed(&three, |word| word.list += 1), "another list");
     let founded = |with| {
         changed(&three, |word| {
-            word.stage = Stage::Founded(Incarnation::new(with))
+            word.stage = BootstrapStage::Founded(Incarnation::new(with))
         })
     };
     says(&one, founded(10), "lost the record");
@@ -147,7 +159,7 @@ fn who_is_not_with_it_is_named_with_the_reason() {
     says(&one, word(&agreed(3, &others)), "other data directories");
     let strange = changed(&three, |word| word.node = NodeId::new(2));
     let answers = BTreeMap::from([(NodeId::new(2), word(&two)), (NodeId::new(3), strange)]);
-    let Step::Wait(obstacles) = one.judge(&answers) else {
+    let BootstrapStep::Wait(obstacles) = one.judge(&answers) else {
         panic!("somebody else answers");
     };
     let found = NodeId::new(2);
@@ -157,7 +169,7 @@ fn who_is_not_with_it_is_named_with_the_reason() {
 #[test]
 fn what_was_kept_is_gone_on_with() {
     let drawn = Incarnation::new(99);
-    let kept = Record {
+    let kept = BootstrapRecord {
         list: 5,
         ..alone(1, 3).record().clone()
     };
@@ -175,21 +187,30 @@ fn what_was_kept_is_gone_on_with() {
 fn a_record_is_read_as_it_was_written_or_not_at_all() {
     for founding in [alone(1, 3), agreed(1, &ALL)] {
         let bytes = founding.record().encode();
-        assert_eq!(Record::parse(&bytes), Ok(founding.record().clone()));
+        assert_eq!(
+            BootstrapRecord::parse(&bytes),
+            Ok(founding.record().clone())
+        );
         for len in 0..bytes.len() {
-            assert!(Record::parse(&bytes[..len]).is_err(), "{len} bytes of it");
+            assert!(
+                BootstrapRecord::parse(&bytes[..len]).is_err(),
+                "{len} bytes of it"
+            );
         }
         for at in 0..bytes.len() {
             let mut bytes = bytes.clone();
             bytes[at] ^= 1;
-            assert!(Record::parse(&bytes).is_err(), "byte {at} is another one");
+            assert!(
+                BootstrapRecord::parse(&bytes).is_err(),
+                "byte {at} is another one"
+            );
         }
     }
     let golden = [
         0x05, 0, 0, 0, 0, 0, 0, 0, 0x0a, 0, 0, 0, 0, 0, 0, 0, // list, incarnation
         0x01, 0, 0, 0, 0, 0, 0, 0, 0x0a, 0, 0, 0, 0, 0, 0, 0, // the only founder
     ];
-    let record = Record {
+    let record = BootstrapRecord {
         list: 5,
         incarnation: Incarnation::new(10),
         agreed: Some(founders(&[(1, 10)])),
@@ -212,7 +233,7 @@ struct Disk {
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 struct World {
     disks: Vec<Disk>,
-    said: BTreeSet<(NodeId, Incarnation, Stage)>,
+    said: BTreeSet<(NodeId, Incarnation, BootstrapStage)>,
     /// The sets of founders with which any server was founded.
     founded: BTreeSet<Founders>,
     wipes: u64,
@@ -250,11 +271,14 @@ impl World {
         let disk = &self.disks[at];
         let agreed = disk.agreed.clone();
         let stages = match agreed {
-            Some(founders) if disk.founded => {
-                founders.0.values().copied().map(Stage::Founded).collect()
-            }
-            Some(founders) => vec![Stage::Agreed(founders)],
-            None => vec![Stage::Alone],
+            Some(founders) if disk.founded => founders
+                .0
+                .values()
+                .copied()
+                .map(BootstrapStage::Founded)
+                .collect(),
+            Some(founders) => vec![BootstrapStage::Agreed(founders)],
+            None => vec![BootstrapStage::Alone],
         };
         let (node, incarnation) = (node_at(at), disk.incarnation);
         self.said
@@ -267,7 +291,7 @@ impl World {
         let members = self.disks.len() as u64;
         let config = config(node_at(at).get(), members);
         let disk = &self.disks[at];
-        let record = Record {
+        let record = BootstrapRecord {
             list: config.shared().mark().hash,
             incarnation: disk.incarnation,
             agreed: disk.agreed.clone(),
@@ -284,7 +308,7 @@ impl World {
             let heard: Vec<_> = self.said.iter().filter(|said| said.0 == from).collect();
             let with = |round: &BTreeMap<NodeId, BootstrapMessage>| {
                 let asked = self.founding(other).word(node_at(at));
-                let answer = |(_, incarnation, stage): &&(NodeId, Incarnation, Stage)| {
+                let answer = |(_, incarnation, stage): &&(NodeId, Incarnation, BootstrapStage)| {
                     let word = BootstrapMessage {
                         incarnation: *incarnation,
                         stage: stage.clone(),
@@ -302,17 +326,17 @@ impl World {
         rounds
     }
 
-    fn after(&self, at: usize, step: Step, lie: Lie) -> Vec<Self> {
+    fn after(&self, at: usize, step: BootstrapStep, lie: Lie) -> Vec<Self> {
         let mut next = self.clone();
         let mut nexts = Vec::new();
         match step {
-            Step::Wait(_) => return nexts,
-            Step::Keep(record) if lie == Lie::FoundsAtOnce => {
+            BootstrapStep::Wait(_) => return nexts,
+            BootstrapStep::Keep(record) if lie == Lie::FoundsAtOnce => {
                 next.founded.extend(record.agreed.clone());
                 next.disks[at].agreed = record.agreed;
                 next.disks[at].founded = true;
             }
-            Step::Keep(record) => {
+            BootstrapStep::Keep(record) => {
                 next.disks[at].agreed = record.agreed;
                 if lie == Lie::AgreesAgain {
                     let mut crashed = next.clone();
@@ -321,7 +345,7 @@ impl World {
                     nexts.push(crashed);
                 }
             }
-            Step::Found(founders) => {
+            BootstrapStep::Found(founders) => {
                 next.founded.insert(founders);
                 next.disks[at].founded = true;
             }

@@ -227,7 +227,7 @@ impl Rule {
 
 /// An API key, which proves that a client is a certain user.
 #[derive(Clone, Debug, Eq, PartialEq, Serialize, Deserialize)]
-pub struct ApiKey {
+pub struct ApiKeyRecord {
     /// SHA-256 of its text. No server stores the text.
     pub hash: KeyHash,
     /// The name of the user.
@@ -241,7 +241,7 @@ pub struct ApiKey {
 pub struct Rights {
     enforcement: Enforcement,
     rules: Vec<Rule>,
-    keys: Vec<ApiKey>,
+    keys: Vec<ApiKeyRecord>,
 }
 
 /// Checks the name of a user that an API key or a certificate proves.
@@ -279,7 +279,7 @@ impl Rights {
     }
 
     /// All API keys, the oldest first.
-    pub fn keys(&self) -> &[ApiKey] {
+    pub fn keys(&self) -> &[ApiKeyRecord] {
         &self.keys
     }
 
@@ -309,7 +309,7 @@ impl Rights {
         if self.keys.len() >= API_KEYS_MAX {
             return Err(ChangeConflict::ApiKeys);
         }
-        self.keys.push(ApiKey {
+        self.keys.push(ApiKeyRecord {
             hash,
             user: user.into(),
             until: now.plus(Duration::from_millis(ttl_ms)),

@@ -3,7 +3,7 @@
 //! The superblock alone holds the promise. It is durable there before any record of its ballot is
 //! written (rule 3), so no durable record carries a higher ballot.
 
-use super::log::{Log, OpenSlot};
+use super::log::{MemoryLog, OpenSlot};
 use super::message::{Message, Report};
 use super::quorum::PromisePart;
 use super::record::Record;
@@ -143,7 +143,7 @@ impl Acceptor {
         out.push(Effect::Promise { ballot, membership });
     }
 
-    pub(super) fn audit(&self, log: &Log) -> Result<(), &'static str> {
+    pub(super) fn audit(&self, log: &MemoryLog) -> Result<(), &'static str> {
         if self.durable > self.promised {
             return Err("a promise is durable that was not made");
         }

@@ -28,7 +28,7 @@ const PROMISE_MAX: Duration = COMMIT_STALL.saturating_mul(4);
 const STEP_ASIDE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Election {
+pub(super) struct ElectionState {
     freshest: Beat,
     heard_at: HostTime,
     suspect: bool,
@@ -44,7 +44,7 @@ pub(super) struct Election {
     settled: ClusterTime,
 }
 
-impl Election {
+impl ElectionState {
     /// Starts from what the disk remembers: the highest `promised` ballot, and the ballot
     /// `followed` last, above which nothing was accepted. Only decided entries tell the time. Other
     /// accepted ones may come from a deposed leader.

@@ -10,7 +10,7 @@ use super::clocks::ClockWatch;
 use super::epochs::Ending;
 use super::fitness::Space;
 use super::leader_transfer::{LeaderTransfer, SETTLE};
-use super::log::Log;
+use super::log::MemoryLog;
 use super::message::Beat;
 use super::quorum::{PromiseQuorum, reached};
 use super::{Bounds, Effect, Replica, Role};
@@ -29,7 +29,7 @@ use replication::Progress;
 
 /// A proposed slot that is not decided.
 #[derive(Clone, Debug)]
-struct Proposed {
+struct ProposedSlot {
     slot: Slot,
     since: HostTime,
     /// Since when it is the lowest undecided slot.
@@ -61,7 +61,7 @@ pub(super) struct Leading {
     /// The leader's own accepts that are not durable. Its vote counts after its own sync.
     own: VecDeque<UnsyncedAccept>,
     own_acked: Slot,
-    proposed: VecDeque<Proposed>,
+    proposed: VecDeque<ProposedSlot>,
     proposed_bytes: usize,
     progress: BTreeMap<NodeId, Progress>,
     queue: ProposalQueue,
@@ -200,7 +200,7 @@ impl Leading {
             .any(|at| now.since(at) > COMMIT_STALL)
     }
 
-    fn is_lost(&self, now: HostTime, log: &Log) -> bool {
+    fn is_lost(&self, now: HostTime, log: &MemoryLog) -> bool {
         let has_hole = log.decided() < self.base;
         now.since(self.answered_at()) > CHECK_QUORUM
             || self.is_stalled(now)
@@ -222,7 +222,7 @@ impl Leading {
     fn proposed(&mut self, slot: Slot, record: RecordNo, bytes: usize, at: HostTime) {
         assert!(slot == self.next, "slots are proposed in a row");
         self.next = slot.next();
-        self.proposed.push_back(Proposed {
+        self.proposed.push_back(ProposedSlot {
             slot,
             since: at,
             at,
@@ -287,7 +287,7 @@ impl Leading {
         }
     }
 
-    pub(super) fn audit(&self, log: &Log) -> Result<(), &'static str> {
+    pub(super) fn audit(&self, log: &MemoryLog) -> Result<(), &'static str> {
         if self.commit >= self.next {
             return Err("a leader committed what it did not propose");
         }

@@ -42,7 +42,7 @@ impl Default for Window {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Log {
+pub(super) struct MemoryLog {
     decided: Slot,
     bounds: Window,
     window: VecDeque<Entry>,
@@ -54,7 +54,7 @@ pub(super) struct Log {
     started: Start,
 }
 
-impl Log {
+impl MemoryLog {
     /// Creates the log from what the disk remembers. Of an epoch before that of `membership`,
     /// everything up to its stop-sign is decided, and everything above it is void (rules 28 and
     /// 29).

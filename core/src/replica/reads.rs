@@ -25,12 +25,12 @@ struct PendingRead {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Reads {
+pub(super) struct ReadQueue {
     fresh: Vec<Asked>,
     waiting: VecDeque<PendingRead>,
 }
 
-impl Reads {
+impl ReadQueue {
     /// Drops all reads. The servers that asked repeat them under a new number.
     pub(super) fn forget(&mut self) {
         *self = Self::default();

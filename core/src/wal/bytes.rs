@@ -1,6 +1,6 @@
 //! Helpers for slices and lengths that never go out of bounds, and what several formats share.
 
-use super::{ATOM_BYTES, Identity};
+use super::{ATOM_BYTES, LogIdentity};
 use crate::hash::hash64;
 use crate::ids::{Ballot, ClusterId, Epoch, Incarnation, NodeId, Round};
 use bytes::{Buf, BufMut};
@@ -77,14 +77,14 @@ pub(super) fn get_ballot(from: &mut &[u8]) -> Ballot {
     }
 }
 
-pub(super) fn put_identity(to: &mut impl BufMut, identity: &Identity) {
+pub(super) fn put_identity(to: &mut impl BufMut, identity: &LogIdentity) {
     to.put_slice(&identity.cluster.0);
     to.put_u64_le(identity.node.get());
     to.put_u64_le(identity.incarnation.get());
 }
 
-pub(super) fn get_identity(from: &mut &[u8]) -> Identity {
-    Identity {
+pub(super) fn get_identity(from: &mut &[u8]) -> LogIdentity {
+    LogIdentity {
         cluster: ClusterId(from.get_u128().to_be_bytes()),
         node: NodeId::new(from.get_u64_le()),
         incarnation: Incarnation::new(from.get_u64_le()),

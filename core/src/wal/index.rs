@@ -1,7 +1,7 @@
 //! Finds the place of a slot in the log: a small table that maps pieces of the log to the slots in
 //! them.
 
-use super::Identity;
+use super::LogIdentity;
 use super::bytes::u64_of;
 use super::damage::{Damage, Problem};
 use super::record::{CheckedRecord, RecordKind, record_at};
@@ -51,14 +51,14 @@ struct SegmentPieces {
 /// The table from pieces to slots. It takes about 56 bytes for each 64 KiB of log.
 #[derive(Clone, Debug, Default)]
 pub struct SlotIndex {
-    identity: Identity,
+    identity: LogIdentity,
     shelves: Vec<SegmentPieces>,
 }
 
 /// The pieces to read for a range of slots, and the entries found in them.
 #[derive(Clone, Debug)]
-pub struct Plan {
-    identity: Identity,
+pub struct ReadPlan {
+    identity: LogIdentity,
     from: Slot,
     upto: Slot,
     /// The pieces that are left to read, ordered by their first slot.
@@ -79,7 +79,7 @@ pub(super) struct GroupExtent {
 }
 
 impl SlotIndex {
-    pub(super) fn new(identity: Identity) -> Self {
+    pub(super) fn new(identity: LogIdentity) -> Self {
         Self {
             identity,
             shelves: Vec::new(),
@@ -133,8 +133,8 @@ impl SlotIndex {
     }
 
     /// Plans the reads for the slots from `from` to `upto`, or for fewer if that is too much. The
-    /// caller reads each piece that [`Plan::next_piece`] names and passes it to [`Plan::take`].
-    pub fn plan(&self, from: Slot, upto: Slot) -> Plan {
+    /// caller reads each piece that [`ReadPlan::next_piece`] names and passes it to [`ReadPlan::take`].
+    pub fn plan(&self, from: Slot, upto: Slot) -> ReadPlan {
         let (mut pieces, mut upto) = self.candidates(from, upto);
         pieces.sort_by_key(|piece| piece.min);
         let mut read = 0;
@@ -149,7 +149,7 @@ impl SlotIndex {
             taken += 1;
         }
         pieces.truncate(taken);
-        Plan {
+        ReadPlan {
             identity: self.identity,
             from,
             upto,
@@ -195,7 +195,7 @@ impl SegmentPieces {
     }
 }
 
-impl Plan {
+impl ReadPlan {
     /// The next piece to read. `None` once there is enough for an answer.
     pub fn next_piece(&mut self) -> Option<Piece> {
         let next = *self.pieces.front()?;

@@ -1,6 +1,6 @@
 //! Reads the log at a start, and decides which parts of it the server may rely on.
 
-use self::group::{Broken, GroupStart, IntactGroup, Segment};
+use self::group::{BrokenGroup, GroupStart, IntactGroup, Segment};
 use self::winners::Winners;
 use super::bytes::{crc_over, is_zero, part, round_up, u64_of, usize_of, written_end};
 use super::damage::{Damage, Problem};
@@ -258,14 +258,14 @@ impl Recovery {
         segment: &Segment<'_>,
         at: &Position,
         start: GroupStart,
-    ) -> Result<Result<GroupStart, Broken>, Damage> {
+    ) -> Result<Result<GroupStart, BrokenGroup>, Damage> {
         if start.at > 0 {
             return Ok(Ok(start));
         }
         let sector = part(segment.bytes, 0, SECTOR_BYTES);
         let header = match SegmentHeader::decode(sector) {
             Ok(header) => header,
-            Err(problem) => return Ok(Err(Broken { at: 0, problem })),
+            Err(problem) => return Ok(Err(BrokenGroup { at: 0, problem })),
         };
         let compared = header.compare(&at.header(self.superblock.identity, header.boot));
         compared.map_err(|problem| match &self.at {
@@ -289,7 +289,7 @@ impl Recovery {
         &mut self,
         segment: &Segment<'_>,
         start: GroupStart,
-        broken: Broken,
+        broken: BrokenGroup,
     ) -> Result<(), Damage> {
         let damage = segment.damage(broken.at, None, broken.problem.clone());
         let verdict = group::judge(segment, start, broken)?;

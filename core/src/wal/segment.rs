@@ -15,7 +15,7 @@ use super::bytes::{get_identity, part, put_identity};
 use super::damage::{Problem, check_field};
 use super::seal::{End, Summary};
 use super::writer::Position;
-use super::{Identity, SECTOR_BYTES};
+use super::{LogIdentity, SECTOR_BYTES};
 use crate::ids::{Boot, COUNTED_BELOW, Lsn, SegmentNo};
 use alloc::vec::Vec;
 use bytes::{Buf, BufMut};
@@ -31,7 +31,7 @@ pub(super) const FILLER: u8 = 0x5a;
 /// The content of a segment's header.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct SegmentHeader {
-    pub(super) identity: Identity,
+    pub(super) identity: LogIdentity,
     pub(super) number: SegmentNo,
     pub(super) bytes: u64,
     pub(super) first: Lsn,
@@ -103,7 +103,7 @@ impl SegmentHeader {
     /// segment of `segment_bytes`.
     pub(super) fn believe(
         &self,
-        identity: &Identity,
+        identity: &LogIdentity,
         number: SegmentNo,
         segment_bytes: u64,
     ) -> Result<Position, Problem> {

@@ -342,7 +342,7 @@ enum ReadPhase {
 /// caller passes them, until it is done. It checks every byte, and allocates only 16 bytes for each
 /// chunk read.
 #[derive(Debug)]
-pub struct Reader {
+pub struct SnapshotReader {
     cluster: ClusterId,
     id: SnapshotId,
     file_bytes: u64,
@@ -352,7 +352,7 @@ pub struct Reader {
     places: Vec<FileRange>,
 }
 
-impl Reader {
+impl SnapshotReader {
     /// Creates a reader for the file of `id`, which has `file_bytes`.
     pub fn new(cluster: ClusterId, id: SnapshotId, file_bytes: u64) -> Self {
         Self {

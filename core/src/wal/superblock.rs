@@ -18,7 +18,7 @@
 //! version to all copies before the server sends anything: after a 2:2 split the server would fall
 //! back to the old version if one copy rots (rule 4).
 
-use super::Identity;
+use super::LogIdentity;
 use super::bytes::{
     get_ballot, get_identity, part, put_ballot, put_check, put_identity, u32_of, u64_of, usize_of,
 };
@@ -59,7 +59,7 @@ pub struct Superblock {
     /// The hash of the previous version. Zero for the first.
     pub parent: u64,
     /// The server and the data directory that it belongs to.
-    pub identity: Identity,
+    pub identity: LogIdentity,
     /// The number of the server's current start.
     pub boot: Boot,
     /// The highest ballot that the server promised.
@@ -208,7 +208,7 @@ impl Durable {
 }
 
 /// Creates the first superblock of a new data directory. Its file must hold [`FILE_BYTES`] zeros.
-pub fn format(identity: Identity, config: Bytes) -> Pending {
+pub fn format(identity: LogIdentity, config: Bytes) -> Pending {
     let first = Superblock {
         sequence: 1,
         parent: 0,

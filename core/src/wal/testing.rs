@@ -3,8 +3,8 @@
 use super::damage::Damage;
 use super::recovery::{Floor, Recovery, Tail};
 use super::superblock::{self, Durable, Superblock};
-use super::writer::{Group, Writer};
-use super::{ATOM_BYTES, Identity, Sizes};
+use super::writer::{WriteGroup, Writer};
+use super::{ATOM_BYTES, LogIdentity, Sizes};
 use crate::entry::{Entry, EntryKind};
 use crate::ids::{
     Ballot, Boot, ClusterId, Epoch, Incarnation, NodeId, RecordNo, Round, SegmentNo, Slot,
@@ -18,8 +18,8 @@ use bytes::Bytes;
 
 pub(super) const SIZES: Sizes = Sizes::new(32 << 10, 48 << 10);
 
-pub(super) fn identity() -> Identity {
-    Identity {
+pub(super) fn identity() -> LogIdentity {
+    LogIdentity {
         cluster: ClusterId(*b"0123456789abcdef"),
         node: NodeId::new(3),
         incarnation: Incarnation::new(0xfeed_beef),
@@ -77,12 +77,12 @@ impl Image {
         self.0.entry(number).or_insert_with(|| vec![0; bytes])
     }
 
-    pub(super) fn store(&mut self, group: &Group) {
+    pub(super) fn store(&mut self, group: &WriteGroup) {
         self.store_atoms(group, |_| true);
     }
 
     /// Stores only some atoms of a group, as a power cut in the middle of its sync may.
-    pub(super) fn store_atoms(&mut self, group: &Group, stored: impl Fn(usize) -> bool) {
+    pub(super) fn store_atoms(&mut self, group: &WriteGroup, stored: impl Fn(usize) -> bool) {
         let at = group.offset as usize;
         let segment = self.segment(group.segment);
         for (index, atom) in group.bytes.chunks(ATOM_BYTES).enumerate() {
@@ -196,7 +196,7 @@ pub(super) struct Log {
     pub(super) image: Image,
     pub(super) writer: Writer,
     pub(super) model: Model,
-    pub(super) groups: Vec<Group>,
+    pub(super) groups: Vec<WriteGroup>,
     pub(super) gathered: Vec<Record>,
     slots: Vec<Vec<Slot>>,
     number: RecordNo,
@@ -247,13 +247,13 @@ impl Log {
     }
 
     /// The slots that a group holds entries for.
-    pub(super) fn slots_of(&self, group: &Group) -> Vec<Slot> {
+    pub(super) fn slots_of(&self, group: &WriteGroup) -> Vec<Slot> {
         let mut at = self.groups.iter().zip(&self.slots);
         let found = at.find(|(other, _)| *other == group);
         found.map(|(_, slots)| slots.clone()).unwrap_or_default()
     }
 
-    fn keep(&mut self, group: Group) {
+    fn keep(&mut self, group: WriteGroup) {
         self.image.store(&group);
         let slots = self.gathered.iter().filter_map(|record| match record {
             Record::Accepted { slot, .. } | Record::Decided { slot, .. } => Some(*slot),
@@ -265,7 +265,7 @@ impl Log {
     }
 
     /// The log as it was before its last group, and that group.
-    pub(super) fn before_last(&self, records: usize) -> (Image, Model, Group) {
+    pub(super) fn before_last(&self, records: usize) -> (Image, Model, WriteGroup) {
         let mut image = Image::fresh();
         let (last, others) = self.groups.split_last().unwrap();
         others.iter().for_each(|group| image.store(group));

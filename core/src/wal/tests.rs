@@ -87,7 +87,7 @@ fn what_was_synced_is_recovered() {
 fn crash(
     image: &Image,
     model: &Model,
-    group: &super::writer::Group,
+    group: &super::writer::WriteGroup,
     whole: &Model,
     lost: &[usize],
 ) {

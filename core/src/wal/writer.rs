@@ -5,7 +5,7 @@ use super::index::{GroupExtent, SlotIndex};
 use super::record::{HEAD_BYTES, RecordHeader, RecordKind, record_bytes};
 use super::seal::{End, Seal, SealEntry, Summary, ZeroRun, payload_bytes_max};
 use super::segment::{FILLER, SegmentHeader};
-use super::{ATOM_BYTES, Identity, SECTOR_BYTES, Sizes};
+use super::{ATOM_BYTES, LogIdentity, SECTOR_BYTES, Sizes};
 use crate::ids::{Boot, Epoch, Lsn, RecordNo, SegmentNo, Slot};
 use crate::replica::record::Record;
 use alloc::vec;
@@ -15,19 +15,19 @@ use bytes::{BufMut, Bytes, BytesMut};
 /// Bytes to store in a segment, and then to sync. Only groups, and the zeros that a new segment is
 /// filled with, are written to a segment. No byte of a group is written twice.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Group {
+pub struct WriteGroup {
     /// The segment. If `offset` is 0, this group opens the segment, which was all zero before.
     pub segment: SegmentNo,
     /// The offset in the segment, a multiple of [`SECTOR_BYTES`].
     pub offset: u64,
     /// The bytes to store. Their length is a multiple of [`SECTOR_BYTES`]. If they are stored
-    /// through a mapping, the first eight must be stored last (see [`Group::halves`]).
+    /// through a mapping, the first eight must be stored last (see [`WriteGroup::halves`]).
     pub bytes: Bytes,
     /// The last record that is durable once the group is synced.
     pub through: RecordNo,
 }
 
-impl Group {
+impl WriteGroup {
     /// The first eight bytes, and the rest. The rest is stored first.
     pub fn halves(&self) -> ([u8; 8], &[u8]) {
         let halves = self.bytes.split_first_chunk();
@@ -71,7 +71,7 @@ pub(super) struct Position {
 
 impl Position {
     /// The position at which an empty log begins.
-    pub(super) fn fresh(identity: &Identity, segment: SegmentNo, segment_bytes: u64) -> Self {
+    pub(super) fn fresh(identity: &LogIdentity, segment: SegmentNo, segment_bytes: u64) -> Self {
         let end = End {
             lsn: Lsn::new(0),
             chain: identity.seed(SegmentNo::new(0)),
@@ -88,7 +88,7 @@ impl Position {
     }
 
     /// The header of the segment that begins at this position.
-    pub(super) const fn header(&self, identity: Identity, boot: Boot) -> SegmentHeader {
+    pub(super) const fn header(&self, identity: LogIdentity, boot: Boot) -> SegmentHeader {
         SegmentHeader {
             identity,
             number: self.segment,
@@ -104,7 +104,7 @@ impl Position {
 /// Gathers records and turns them into groups.
 #[derive(Debug)]
 pub struct Writer {
-    identity: Identity,
+    identity: LogIdentity,
     boot: Boot,
     sizes: Sizes,
     at: Position,
@@ -120,7 +120,7 @@ pub struct Writer {
 
 impl Writer {
     pub(super) fn new(
-        identity: Identity,
+        identity: LogIdentity,
         boot: Boot,
         sizes: Sizes,
         at: Position,
@@ -163,7 +163,7 @@ impl Writer {
     }
 
     /// Closes the group, and returns the bytes to store and sync. `None` if there are no records.
-    pub fn seal(&mut self) -> Option<Group> {
+    pub fn seal(&mut self) -> Option<WriteGroup> {
         (!self.heads.is_empty()).then(|| self.close())
     }
 
@@ -171,7 +171,7 @@ impl Writer {
     /// 12). It is to be stored and synced [`crate::limits::TRAILING_SEAL_AFTER`] after the last
     /// group, and once at every start. `None` if the log already ends with one, or if records wait
     /// for a seal.
-    pub fn trailing_seal(&mut self) -> Option<Group> {
+    pub fn trailing_seal(&mut self) -> Option<WriteGroup> {
         (self.heads.is_empty() && self.wants_trailing_seal()).then(|| self.close())
     }
 
@@ -293,7 +293,7 @@ impl Writer {
         round_up(whole, SECTOR_BYTES)
     }
 
-    fn close(&mut self) -> Group {
+    fn close(&mut self) -> WriteGroup {
         let opens = self.choose_place();
         self.opened = opens;
         let mut bytes = core::mem::replace(&mut self.gathered, BytesMut::zeroed(SECTOR_BYTES));
@@ -343,7 +343,7 @@ impl Writer {
         heads: Vec<RecordHeader>,
         opens: bool,
         chain: u32,
-    ) -> Group {
+    ) -> WriteGroup {
         let start = Lsn::new(self.at.first.get() + self.at.offset);
         let mut placing = Placing {
             seed: self.identity.seed(self.at.segment),
@@ -381,7 +381,7 @@ impl Writer {
         };
         self.at.groups += 1;
         self.at.last = seal.group;
-        Group {
+        WriteGroup {
             segment: self.at.segment,
             offset,
             bytes: core::mem::take(bytes).freeze(),

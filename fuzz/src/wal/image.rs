@@ -7,14 +7,14 @@ use tenure_core::ids::{Ballot, ClusterId, Epoch, Incarnation, NodeId, Round, Seg
 use tenure_core::wal::damage::Damage;
 use tenure_core::wal::recovery::{Floor, Recovery, Tail};
 use tenure_core::wal::superblock::{self, Durable, Superblock};
-use tenure_core::wal::writer::Group;
-use tenure_core::wal::{Identity, Sizes};
+use tenure_core::wal::writer::WriteGroup;
+use tenure_core::wal::{LogIdentity, Sizes};
 
 /// Small sizes, so that a log has several segments.
 const SIZES: Sizes = Sizes::new(16 << 10, 20 << 10);
 
-pub(super) fn identity() -> Identity {
-    Identity {
+pub(super) fn identity() -> LogIdentity {
+    LogIdentity {
         cluster: ClusterId(*b"0123456789abcdef"),
         node: NodeId::new(3),
         incarnation: Incarnation::new(0xfeed_beef),
@@ -67,7 +67,7 @@ impl Image {
         self.0.remove(&number);
     }
 
-    pub(super) fn store(&mut self, group: &Group) {
+    pub(super) fn store(&mut self, group: &WriteGroup) {
         let at = usize::try_from(group.offset).expect("a segment fits memory");
         let place = &mut self.segment(group.segment)[at..at + group.bytes.len()];
         assert!(place.iter().all(|byte| *byte == 0), "written only once");

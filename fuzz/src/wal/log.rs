@@ -9,7 +9,7 @@ use tenure_core::ids::{Ballot, RecordNo, SegmentNo, Slot};
 use tenure_core::replica::record::{Record, Recovered, RecoveredEntry};
 use tenure_core::time::ClusterTime;
 use tenure_core::wal::superblock::Superblock;
-use tenure_core::wal::writer::{Group, Writer};
+use tenure_core::wal::writer::{WriteGroup, Writer};
 
 const STEPS_MAX: usize = 64;
 /// How far the records can be above the decided slots.
@@ -45,7 +45,7 @@ impl Said {
 #[derive(Debug)]
 pub(super) struct Log {
     pub(super) image: Image,
-    pub(super) groups: Vec<Group>,
+    pub(super) groups: Vec<WriteGroup>,
     /// The records of each group.
     records: Vec<Vec<Record>>,
     gathered: Vec<Record>,
@@ -141,7 +141,7 @@ impl Log {
         }
     }
 
-    fn keep(&mut self, group: Group) {
+    fn keep(&mut self, group: WriteGroup) {
         self.image.store(&group);
         self.groups.push(group);
         self.records.push(std::mem::take(&mut self.gathered));

@@ -15,7 +15,7 @@ use tenure_core::ids::{Boot, SegmentNo, Slot};
 use tenure_core::machine::Form;
 use tenure_core::wal::recovery::{Floor, Recovery, Tail, Verdict};
 use tenure_core::wal::superblock::{self, Durable, FILE_BYTES, Pending, Superblock};
-use tenure_core::wal::{Identity, Sizes};
+use tenure_core::wal::{LogIdentity, Sizes};
 
 /// The state of a server that reads its disk.
 #[derive(Debug)]
@@ -41,8 +41,8 @@ enum Step {
 }
 
 impl Server {
-    fn identity(&self) -> Identity {
-        Identity {
+    fn identity(&self) -> LogIdentity {
+        LogIdentity {
             cluster: CLUSTER,
             node: node_id(self.index),
             incarnation: self.door.incarnation,

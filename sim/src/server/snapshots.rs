@@ -18,7 +18,7 @@ use tenure_core::machine::{Form, Machine};
 use tenure_core::node::input::Input;
 use tenure_core::node::output::Received;
 use tenure_core::node::snapshots::Restored;
-use tenure_core::wal::snapshot::{Contents, Encoder, Reader};
+use tenure_core::wal::snapshot::{Contents, Encoder, SnapshotReader};
 
 /// The number of newest snapshots that are always kept.
 const KEPT: usize = usage::NEWEST;
@@ -116,7 +116,7 @@ pub(super) type Kept = (Snapshots, Option<Restored>);
 
 /// Reads a snapshot file, which must be complete and undamaged.
 fn read_whole(id: SnapshotId, bytes: &[u8]) -> Result<(Contents, Vec<Bytes>), String> {
-    let mut reader = Reader::new(CLUSTER, id, bytes.len() as u64);
+    let mut reader = SnapshotReader::new(CLUSTER, id, bytes.len() as u64);
     let (mut at, mut chunks) = (0, Vec::new());
     while !reader.is_done() {
         let wanted = reader.wants().map_err(|damage| damage.to_string())?;

@@ -16,13 +16,13 @@ use tenure_core::replica::record::Record;
 use tenure_core::time::HostTime;
 use tenure_core::wal::Sizes;
 use tenure_core::wal::superblock::{Durable, Pending};
-use tenure_core::wal::writer::{AppendError, Group, Writer};
+use tenure_core::wal::writer::{AppendError, WriteGroup, Writer};
 
 /// An operation of a disk that is done.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum DiskDone {
     /// The sync of a group.
-    Group,
+    WriteGroup,
     /// The sync of one copy of the superblock.
     Copy,
     /// A snapshot chunk was written.
@@ -44,7 +44,7 @@ type Records = Vec<(Slot, Option<Ballot>, Entry)>;
 /// A group that is being synced.
 #[derive(Debug)]
 struct Flying {
-    group: Group,
+    group: WriteGroup,
     sync: Sync,
     records: Records,
     /// Whether the group is an empty seal, which makes no further record durable.
@@ -139,7 +139,7 @@ impl Storage {
     }
 
     /// Makes a group of the waiting records, or a trailing seal if one is due; none otherwise.
-    fn next_group(&mut self, local: HostTime) -> Option<(Group, Records, bool)> {
+    fn next_group(&mut self, local: HostTime) -> Option<(WriteGroup, Records, bool)> {
         let mut records = Vec::new();
         self.waits_for_room = false;
         while let Some((number, record)) = self.backlog.front() {

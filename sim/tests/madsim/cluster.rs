@@ -13,12 +13,12 @@ use tenure_core::node::output::Output;
 use tenure_core::node::{Node, Origin, Secrets};
 use tenure_core::time::HostTime;
 use tenure_core::wire::peer::PeerHandshake;
-use tenure_host::{Host, Metrics, NodeSender, Options, Status, Steps, SyncMode};
+use tenure_host::{Host, HostOptions, Metrics, NodeSender, Status, Steps, SyncMode};
 use tenure_http::{Keyring, Served};
 use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::net::{Dialer, Listener, OnLoopback, resolve};
 use tenure_rt::sync::watch;
-use tenure_rt::tls::{Acceptor, Authorities, Connector, Given, Identity, Port};
+use tenure_rt::tls::{Authorities, Connector, Given, OwnCertificate, Port, TlsAcceptor};
 use tenure_rt::{clock, spawn};
 use tenure_tcp::{Contacts, Mesh, native};
 
@@ -59,7 +59,7 @@ fn authorities() -> Authorities {
 
 /// Connects native clients. All protocols but HTTP are encrypted.
 pub(crate) fn dialer() -> Dialer {
-    let root = Identity::root(&authorities()).expect("the key is good");
+    let root = OwnCertificate::root(&authorities()).expect("the key is good");
     Dialer::with(Connector::within(&root), OnLoopback::Tls)
 }
 
@@ -120,19 +120,19 @@ impl Steps for Audited {
 
 /// The identity with which a server speaks TLS.
 struct Tls {
-    server: Identity,
+    server: OwnCertificate,
 }
 
 impl Tls {
     fn new() -> Self {
-        let server = Identity::server(&authorities(), Vec::new());
+        let server = OwnCertificate::server(&authorities(), Vec::new());
         Self {
             server: server.expect("the key is good"),
         }
     }
 
-    fn acceptor(&self, port: Port) -> Acceptor {
-        Acceptor::new(&self.server, &Given::default(), port)
+    fn acceptor(&self, port: Port) -> TlsAcceptor {
+        TlsAcceptor::new(&self.server, &Given::default(), port)
     }
 
     fn dialer(&self) -> Dialer {
@@ -195,7 +195,7 @@ async fn serve(me: NodeId, statuses: Statuses) {
         Seed::new(madsim::rand::thread_rng().r#gen()),
         clock::now(),
     );
-    let options = Options {
+    let options = HostOptions {
         me,
         sync: SyncMode::Inline,
         metrics: Metrics::default(),

@@ -17,7 +17,7 @@ use tenure_core::replica::record::{Record, Recovered};
 use tenure_core::wal::recovery::{Floor, Recovery, Verdict};
 use tenure_core::wal::superblock::{self, COPIES, COPY_BYTES, COPY_STRIDE, Durable, Pending};
 use tenure_core::wal::writer::{AppendError, Writer};
-use tenure_core::wal::{ATOM_BYTES, Identity, Sizes};
+use tenure_core::wal::{ATOM_BYTES, LogIdentity, Sizes};
 use tenure_host::{Appended, Group, Log};
 
 /// Small segments, so that a run fills several.
@@ -192,7 +192,7 @@ impl SimLog {
         let disks = plugin::simulator::<Disks>();
         let image = Arc::clone(lock(&disks.images).entry(node).or_default());
         lock(&image).machine = Some(plugin::node());
-        let identity = Identity {
+        let identity = LogIdentity {
             cluster,
             node,
             incarnation: Incarnation::new(node.get() << 32 | 0xd15c),
@@ -241,7 +241,7 @@ fn write_superblock(image: &mut Image, pending: Pending) -> Durable {
     pending.done()
 }
 
-fn open_superblock(image: &mut Image, identity: Identity) -> Durable {
+fn open_superblock(image: &mut Image, identity: LogIdentity) -> Durable {
     if image.superblock.cache.is_empty() {
         image.superblock = File::zeros(at(superblock::FILE_BYTES));
         let first = superblock::format(identity, bytes::Bytes::new());

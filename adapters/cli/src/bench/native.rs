@@ -22,7 +22,7 @@ const SESSION_TTL_MS: u64 = 3_600_000;
 const WAIT_MS: u64 = 600_000;
 
 pub(super) struct NativeClient {
-    conn: NativeConnection,
+    conn: BenchConnection,
     acquire: Ask,
     key: Key,
 }
@@ -38,7 +38,7 @@ impl NativeClient {
         path: &str,
     ) -> io::Result<Self> {
         let key = Key::from_path(path).map_err(io::Error::other)?;
-        let mut conn = NativeConnection::connect(dialer, endpoint).await?;
+        let mut conn = BenchConnection::connect(dialer, endpoint).await?;
         if !api_key.is_empty() {
             let id = RequestId::new(1);
             conn.caller.authenticate(id, api_key, &mut conn.output);
@@ -105,7 +105,7 @@ impl NativeClient {
 }
 
 /// A connection with one request at a time.
-struct NativeConnection {
+struct BenchConnection {
     stream: Stream,
     caller: ClientConnection,
     input: BytesMut,
@@ -115,7 +115,7 @@ struct NativeConnection {
     seq: u64,
 }
 
-impl NativeConnection {
+impl BenchConnection {
     async fn connect(dialer: &Dialer, endpoint: SocketAddr) -> io::Result<Self> {
         let mut conn = Self {
             stream: dialer.connect(endpoint).await?,
@@ -176,7 +176,7 @@ impl NativeConnection {
 
 /// The last log position that a server has applied, asked on a separate connection.
 pub(super) async fn applied(endpoint: SocketAddr) -> io::Result<u64> {
-    let mut conn = NativeConnection::connect(&Dialer::PLAIN, endpoint).await?;
+    let mut conn = BenchConnection::connect(&Dialer::PLAIN, endpoint).await?;
     match conn.ask(&Ask::Servers).await? {
         ServerMessage::Servers { applied, .. } => Ok(applied.get()),
         word => Err(unexpected(&word)),

@@ -1,7 +1,7 @@
 //! The servers that a bench starts: processes on loopback, with files in a temporary folder.
 
 use super::native::NativeClient;
-use super::usage::Usage;
+use super::usage::ResourceUsage;
 use super::{Bench, Speaks};
 use crate::exit::{Code, Exit};
 use crate::several::{DevServers, make_shared_key};
@@ -147,9 +147,9 @@ impl LocalCluster {
     }
 
     /// What all servers together have used so far.
-    pub(super) fn usage(&self) -> Result<Usage, Exit> {
-        let add = |total: Usage, server: &ServerProcess| Ok(total.plus(&server.usage()?));
-        self.servers.iter().try_fold(Usage::default(), add)
+    pub(super) fn usage(&self) -> Result<ResourceUsage, Exit> {
+        let add = |total: ResourceUsage, server: &ServerProcess| Ok(total.plus(&server.usage()?));
+        self.servers.iter().try_fold(ResourceUsage::default(), add)
     }
 }
 
@@ -202,7 +202,7 @@ impl ServerProcess {
         kill_process(Pid::from_child(&self.process.0), signal).map_err(Exit::system)
     }
 
-    fn usage(&self) -> Result<Usage, Exit> {
+    fn usage(&self) -> Result<ResourceUsage, Exit> {
         if let Some(mut stdin) = self.process.0.stdin.as_ref() {
             stdin.write_all(b"counters\n")?;
         }
@@ -210,7 +210,7 @@ impl ServerProcess {
             let rest = line.strip_prefix("counters syncs ")?;
             rest.split(' ').next()?.parse().ok()
         })?;
-        Ok(Usage::of(self.process.0.id(), syncs)?)
+        Ok(ResourceUsage::of(self.process.0.id(), syncs)?)
     }
 }
 

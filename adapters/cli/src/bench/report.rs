@@ -117,7 +117,7 @@ impl BenchResult for RunReport {
 mod tests {
     use super::{Measurement, RunReport, Samples, permille};
     use crate::bench::BenchResult as _;
-    use crate::bench::usage::Usage;
+    use crate::bench::usage::ResourceUsage;
     use std::time::Duration;
 
     #[test]
@@ -143,7 +143,7 @@ mod tests {
             counted: Measurement {
                 took: Duration::from_secs(1),
                 samples,
-                usage: Usage {
+                usage: ResourceUsage {
                     cpu: Duration::from_micros(20),
                     disk_bytes: 4096,
                     syncs: 6,

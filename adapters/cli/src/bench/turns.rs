@@ -94,7 +94,7 @@ mod tests {
     use crate::bench::BenchResult as _;
     use crate::bench::Measurement;
     use crate::bench::report::Samples;
-    use crate::bench::usage::Usage;
+    use crate::bench::usage::ResourceUsage;
     use std::time::Duration;
 
     /// One cycle, which takes this many milliseconds, all of them to get the lock.
@@ -104,7 +104,7 @@ mod tests {
         Measurement {
             took: Duration::from_millis(ms),
             samples,
-            usage: Usage::default(),
+            usage: ResourceUsage::default(),
         }
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 /// The usage of all servers together. The memory is that of the largest.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Usage {
+pub(super) struct ResourceUsage {
     /// CPU time.
     pub(super) cpu: Duration,
     /// Bytes that were sent to the disk.
@@ -17,7 +17,7 @@ pub(super) struct Usage {
     pub(super) rss_bytes: u64,
 }
 
-impl Usage {
+impl ResourceUsage {
     /// The usage of the process with this number. The process itself reports `syncs`.
     pub(super) fn of(pid: u32, syncs: u64) -> io::Result<Self> {
         let status = fs::read_to_string(format!("/proc/{pid}/status"))?;

@@ -12,7 +12,7 @@ use std::path::Path;
 use tenure_core::values::Address;
 use tenure_rt::descriptors;
 use tenure_rt::net::resolve_all;
-use tenure_server::{JoinCredential, Origin, Settings, TokenKey, key};
+use tenure_server::{ClusterSource, JoinCredential, Settings, TokenKey, key};
 
 mod data;
 
@@ -37,7 +37,7 @@ pub(super) async fn checks(file: &Path) -> Vec<Check> {
     checks.extend(addresses(&settings));
     checks.extend(files(descriptors::raise()));
     // After the first start the data directory says to which cluster the server belongs.
-    if let Origin::Join(join) = &settings.origin
+    if let ClusterSource::Join(join) = &settings.origin
         && !settings.data.exists()
     {
         checks.extend(invitation(join.proof.as_ref()));
@@ -52,7 +52,7 @@ fn reach_as(file: &Path, settings: &Settings) {
         if let Err(error) = way::begin(Some(file), &[]) {
             tracing::debug!(%error, "the servers are asked without TLS");
         }
-    } else if let Origin::Join(join) = &settings.origin
+    } else if let ClusterSource::Join(join) = &settings.origin
         && let Some(JoinCredential::TokenFile(file)) = &join.proof
         && let Ok(invitation) = tenure_server::invitation(file)
     {
@@ -121,13 +121,13 @@ async fn other_key(settings: &Settings) -> Option<Check> {
 /// The HTTP addresses of other members, according to the file.
 fn others(settings: &Settings) -> Vec<String> {
     match &settings.origin {
-        Origin::Join(join) => join.addresses.clone(),
-        Origin::Listed(config) | Origin::Dev(config) => {
+        ClusterSource::Join(join) => join.addresses.clone(),
+        ClusterSource::Listed(config) | ClusterSource::Dev(config) => {
             let members = config.members().iter();
             let others = members.filter(|member| member.node != config.me());
             others.map(|member| member.http.clone()).collect()
         }
-        Origin::Bootstrap(_) | Origin::Remembered => Vec::new(),
+        ClusterSource::Bootstrap(_) | ClusterSource::Remembered => Vec::new(),
     }
 }
 

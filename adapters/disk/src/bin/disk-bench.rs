@@ -13,7 +13,7 @@ use tenure_core::entry::{Entry, EntryKind};
 use tenure_core::ids::{Ballot, ClusterId, Epoch, Incarnation, NodeId, RecordNo, Round, Slot};
 use tenure_core::replica::record::Record;
 use tenure_core::time::ClusterTime;
-use tenure_disk::{Disk, DiskError, Options, Owner};
+use tenure_disk::{Disk, DiskError, DiskOptions, Owner};
 
 const OWNER: Owner = Owner {
     cluster: ClusterId(*b"disk-bench......"),
@@ -48,10 +48,10 @@ fn main() -> ExitCode {
 fn open(dir: &Path) -> Result<(Disk, Slot), DiskError> {
     if !Disk::is_formatted(dir) {
         let identity = OWNER.identity(Incarnation::new(1));
-        Disk::format(dir, identity, bytes::Bytes::new(), &Options::default())?;
+        Disk::format(dir, identity, bytes::Bytes::new(), &DiskOptions::default())?;
     }
     let began = Instant::now();
-    let (mut disk, recovered) = Disk::open(dir, OWNER, Options::default())?;
+    let (mut disk, recovered) = Disk::open(dir, OWNER, DiskOptions::default())?;
     eprintln!("opened in {:?}", began.elapsed());
     disk.promise(BALLOT, None)?;
     let last = recovered.accepted.last();

@@ -1,7 +1,7 @@
 //! A failed disk refuses every further call.
 
 use super::*;
-use crate::opening::{Options, Owner};
+use crate::opening::{DiskOptions, Owner};
 use bytes::Bytes;
 use std::path::Path;
 use tempfile::TempDir;
@@ -21,9 +21,9 @@ fn disk(dir: &Path) -> Disk {
         cluster: ClusterId([7; 16]),
         node: NodeId::new(2),
     };
-    let options = Options {
+    let options = DiskOptions {
         sizes: Sizes::new(32 << 10, 64 << 10),
-        ..Options::default()
+        ..DiskOptions::default()
     };
     if !Disk::is_formatted(dir) {
         Disk::format(

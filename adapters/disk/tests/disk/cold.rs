@@ -5,7 +5,7 @@ use bytes::Bytes;
 use rustix::fs::{Advice, fadvise};
 use std::fs::{self, File};
 use tempfile::TempDir;
-use tenure_disk::{Disk, Options};
+use tenure_disk::{Disk, DiskOptions};
 
 const GROUPS: u64 = 40;
 const GROUP_BYTES: u64 = 4096;
@@ -23,7 +23,7 @@ fn io_of_this_thread() -> (u64, u64) {
 #[test]
 fn a_group_costs_the_same_where_the_segment_left_the_page_cache() {
     let dir = TempDir::new().unwrap();
-    let options = Options::default();
+    let options = DiskOptions::default();
     Disk::format(
         dir.path(),
         OWNER.identity(INCARNATION),

@@ -13,7 +13,7 @@ use tenure_core::ids::{Ballot, ClusterId, Epoch, Incarnation, NodeId, RecordNo, 
 use tenure_core::replica::record::{Record, Recovered};
 use tenure_core::time::ClusterTime;
 use tenure_core::wal::Sizes;
-use tenure_disk::{Disk, DiskError, Opening, Options, Owner};
+use tenure_disk::{Disk, DiskError, DiskOptions, Opening, Owner};
 
 pub(crate) const INCARNATION: Incarnation = Incarnation::new(1);
 pub(crate) const OWNER: Owner = Owner {
@@ -29,10 +29,10 @@ pub(crate) fn ballot(round: u64) -> Ballot {
     }
 }
 
-pub(crate) fn tiny() -> Options {
-    Options {
+pub(crate) fn tiny() -> DiskOptions {
+    DiskOptions {
         sizes: Sizes::new(32 << 10, 64 << 10),
-        ..Options::default()
+        ..DiskOptions::default()
     }
 }
 

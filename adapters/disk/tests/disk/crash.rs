@@ -10,7 +10,7 @@ use std::sync::mpsc::sync_channel;
 use tempfile::TempDir;
 use tenure_core::ids::{ClusterId, NodeId, RecordNo, Seed};
 use tenure_core::rng::Rng;
-use tenure_disk::{Disk, Options, Owner, Trace};
+use tenure_disk::{Disk, DiskOptions, FileEvent, Owner};
 
 const ATOM: usize = 512;
 
@@ -42,10 +42,10 @@ impl Files {
 }
 
 /// Runs a disk, and returns the trace of its operations.
-fn recorded(dir: &Path) -> Vec<Trace> {
+fn recorded(dir: &Path) -> Vec<FileEvent> {
     format(dir);
     let (tell, told) = sync_channel(10_000);
-    let options = Options {
+    let options = DiskOptions {
         trace: Some(tell),
         ..tiny()
     };
@@ -81,27 +81,27 @@ fn every_crash_image_gives_the_synced_groups_and_at_most_the_next() {
     let (mut images, mut kept_whole) = (0, 0);
     for (index, event) in trace.iter().enumerate() {
         match event {
-            Trace::Renamed { to, .. } => {
+            FileEvent::Renamed { to, .. } => {
                 files.0.insert(to.clone(), vec![0; 64 << 10]);
             }
             // The superblock is copied as it is at the end. `images.rs` tests it in every state.
-            Trace::Created(_)
-            | Trace::Written { .. }
-            | Trace::FileSynced(_)
-            | Trace::Removed(_)
-            | Trace::FolderSynced(_) => {}
-            Trace::Stored {
+            FileEvent::Created(_)
+            | FileEvent::Written { .. }
+            | FileEvent::FileSynced(_)
+            | FileEvent::Removed(_)
+            | FileEvent::FolderSynced(_) => {}
+            FileEvent::Stored {
                 path,
                 offset,
                 bytes,
             } => {
                 // The thread that makes segments adds events in between.
                 let next = trace[index + 1..].iter().find(|event| match event {
-                    Trace::Stored { .. } => true,
-                    Trace::FileSynced(synced) => synced == path,
+                    FileEvent::Stored { .. } => true,
+                    FileEvent::FileSynced(synced) => synced == path,
                     _ => false,
                 });
-                let synced = Trace::FileSynced(path.clone());
+                let synced = FileEvent::FileSynced(path.clone());
                 assert_eq!(next, Some(&synced), "a group is synced before the next");
                 let atoms = bytes.len() / ATOM;
                 let whole = recovered_with(&files, dir.path(), (path, *offset, bytes), |_| true);
@@ -175,7 +175,7 @@ fn a_killed_process_loses_nothing_that_it_acknowledged() {
         cluster: ClusterId(*b"disk-bench......"),
         node: NodeId::new(1),
     };
-    let (_, recovered) = Disk::open(dir.path(), owner, Options::default()).unwrap();
+    let (_, recovered) = Disk::open(dir.path(), owner, DiskOptions::default()).unwrap();
     let found = slots(&recovered);
     assert!(
         found.len() as u64 >= acked,

@@ -9,7 +9,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 use tenure_core::ids::{ClusterId, NodeId, RecordNo};
-use tenure_disk::{Disk, DiskError, Options, Owner};
+use tenure_disk::{Disk, DiskError, DiskOptions, Owner};
 
 const SYNC: &str = "FAIL_SYNC";
 const WRITE: &str = "FAIL_WRITE";
@@ -55,7 +55,7 @@ fn recovered(dir: &Path) -> Vec<u64> {
         cluster: ClusterId(*b"disk-bench......"),
         node: NodeId::new(1),
     };
-    let (_, recovered) = Disk::open(&dir.join("data"), owner, Options::default()).unwrap();
+    let (_, recovered) = Disk::open(&dir.join("data"), owner, DiskOptions::default()).unwrap();
     slots(&recovered)
 }
 

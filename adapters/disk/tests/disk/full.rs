@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use tempfile::TempDir;
 use tenure_core::ids::{Slot, SnapshotId};
 use tenure_core::wal::Sizes;
-use tenure_disk::{Disk, DiskError, Keeper, Kept, Opening, Options, Space};
+use tenure_disk::{Disk, DiskError, DiskOptions, Kept, Opening, SnapshotFiles, Space};
 
 /// A small file system, which is removed after the test.
 struct SmallDisk {
@@ -85,8 +85,8 @@ impl Drop for SmallDisk {
     }
 }
 
-fn options() -> Options {
-    Options {
+fn options() -> DiskOptions {
+    DiskOptions {
         sizes: Sizes::new(64 << 10, 256 << 10),
         ..tiny()
     }
@@ -117,7 +117,7 @@ fn until(disk: &mut Disk, what: &str, mut wanted: impl FnMut(&mut Disk) -> bool)
     }
 }
 
-fn fresh(small: &SmallDisk) -> (Disk, Keeper) {
+fn fresh(small: &SmallDisk) -> (Disk, SnapshotFiles) {
     let dir = small.data();
     Disk::format(
         &dir,
@@ -133,7 +133,7 @@ fn fresh(small: &SmallDisk) -> (Disk, Keeper) {
 }
 
 /// Writes a snapshot of `chunks` chunks of 256 KiB each.
-fn snapshot(keeper: &mut Keeper, slot: u64, chunks: u32) -> Kept {
+fn snapshot(keeper: &mut SnapshotFiles, slot: u64, chunks: u32) -> Kept {
     let slot = Slot::new(slot);
     for index in 0..chunks {
         keeper.chunk(slot, index, &[7; 256 << 10]).unwrap();

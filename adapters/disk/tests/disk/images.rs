@@ -10,13 +10,13 @@ use std::sync::mpsc::{Receiver, sync_channel};
 use tempfile::TempDir;
 use tenure_core::ids::{Seed, Slot};
 use tenure_core::rng::Rng;
-use tenure_disk::{Kept, Opening, Options, Trace};
+use tenure_disk::{DiskOptions, FileEvent, Kept, Opening};
 
 const ATOM: usize = 512;
 
 /// An operation of the disk, or an acknowledgement.
 enum Step {
-    Did(Trace),
+    Did(FileEvent),
     Slot(u64),
     Snapshot(u64),
     Promise(u64),
@@ -112,9 +112,9 @@ impl World {
         self.pending.push(naming);
     }
 
-    fn did(&mut self, trace: &Trace) {
+    fn did(&mut self, trace: &FileEvent) {
         match trace {
-            Trace::Stored {
+            FileEvent::Stored {
                 path,
                 offset,
                 bytes,
@@ -122,22 +122,22 @@ impl World {
                 self.may_be_stored_into(path);
                 self.write(path, *offset, bytes);
             }
-            Trace::Created(path) => {
+            FileEvent::Created(path) => {
                 self.files.push(Bytes::default());
                 self.name(Naming::Add(path.clone(), self.files.len() - 1));
             }
-            Trace::Written {
+            FileEvent::Written {
                 path,
                 offset,
                 bytes,
             } => self.write(path, *offset, bytes),
-            Trace::FileSynced(path) => self.sync(path),
-            Trace::Renamed { from, to } => {
+            FileEvent::FileSynced(path) => self.sync(path),
+            FileEvent::Renamed { from, to } => {
                 let file = self.names[from];
                 self.name(Naming::Rename(from.clone(), to.clone(), file));
             }
-            Trace::Removed(path) => self.name(Naming::Remove(path.clone())),
-            Trace::FolderSynced(path) => {
+            FileEvent::Removed(path) => self.name(Naming::Remove(path.clone())),
+            FileEvent::FolderSynced(path) => {
                 let folder: &Path = path;
                 let Self {
                     pending, durable, ..
@@ -212,13 +212,13 @@ impl World {
 fn recorded(dir: &Path) -> Vec<Step> {
     let (tell, told) = sync_channel(100_000);
     let mut steps = Vec::new();
-    let options = Options {
+    let options = DiskOptions {
         trace: Some(tell),
         ..tiny()
     };
     let opening = Opening::begin(dir, OWNER, options).unwrap();
     let (mut disk, mut keeper, _) = opening.finish().unwrap();
-    let mut acked = |step: Step, told: &Receiver<Trace>| {
+    let mut acked = |step: Step, told: &Receiver<FileEvent>| {
         steps.extend(told.try_iter().map(Step::Did));
         steps.push(step);
     };
@@ -293,9 +293,9 @@ fn no_crash_image_forgets_what_was_acknowledged() {
             Step::Promise(round) => acked.promise = *round,
         }
         let about_files = match step {
-            Step::Did(Trace::Stored { .. } | Trace::FileSynced(_)) => false,
+            Step::Did(FileEvent::Stored { .. } | FileEvent::FileSynced(_)) => false,
             // Zeros of the next segment.
-            Step::Did(Trace::Written { path, .. }) => {
+            Step::Did(FileEvent::Written { path, .. }) => {
                 path.extension().is_none_or(|name| name != "new")
             }
             _ => true,

@@ -6,7 +6,7 @@ use std::path::Path;
 use tempfile::TempDir;
 use tenure_core::ids::{RecordNo, SegmentNo, Slot, SnapshotId};
 use tenure_core::replica::record::Recovered;
-use tenure_disk::{Disk, DiskError, Keeper, Kept};
+use tenure_disk::{Disk, DiskError, Kept, SnapshotFiles};
 
 pub(crate) fn id(slot: u64) -> SnapshotId {
     let hash = slot * 0x0101_0101;
@@ -23,12 +23,12 @@ fn chunks(slot: u64) -> Vec<Vec<u8>> {
 }
 
 /// Writes the snapshot of `slot`.
-pub(crate) fn keep(keeper: &mut Keeper, slot: u64) -> Kept {
+pub(crate) fn keep(keeper: &mut SnapshotFiles, slot: u64) -> Kept {
     keep_with(keeper, slot, &[])
 }
 
 /// Writes the snapshot of `slot`, and keeps some snapshots that are older than the two newest.
-fn keep_with(keeper: &mut Keeper, slot: u64, older: &[SnapshotId]) -> Kept {
+fn keep_with(keeper: &mut SnapshotFiles, slot: u64, older: &[SnapshotId]) -> Kept {
     let chunks = chunks(slot);
     for (index, chunk) in (0..).zip(&chunks) {
         keeper.chunk(Slot::new(slot), index, chunk).unwrap();
@@ -37,7 +37,12 @@ fn keep_with(keeper: &mut Keeper, slot: u64, older: &[SnapshotId]) -> Kept {
 }
 
 /// Truncates the log up to `upto`. Returns whether anything was removed.
-pub(crate) fn truncate(disk: &mut Disk, keeper: &mut Keeper, upto: u64, snapshot: u64) -> bool {
+pub(crate) fn truncate(
+    disk: &mut Disk,
+    keeper: &mut SnapshotFiles,
+    upto: u64,
+    snapshot: u64,
+) -> bool {
     let truncation = disk.begin_truncate(Slot::new(upto), id(snapshot)).unwrap();
     truncation.is_some_and(|mut truncation| {
         keeper.truncate(&mut truncation).unwrap();
@@ -50,7 +55,7 @@ pub(crate) fn truncate(disk: &mut Disk, keeper: &mut Keeper, upto: u64, snapshot
 /// Opens the directory and checks the chunks of its newest snapshot. Also returns that snapshot.
 pub(crate) fn open_all(
     dir: &Path,
-) -> Result<(Disk, Keeper, Recovered, Option<SnapshotId>), DiskError> {
+) -> Result<(Disk, SnapshotFiles, Recovered, Option<SnapshotId>), DiskError> {
     let mut opening = begin(dir)?;
     let newest = opening.newest();
     let mut read = Vec::new();
@@ -76,7 +81,7 @@ fn names(dir: &Path, folder: &str) -> Vec<String> {
 }
 
 /// A log with `slots` entries, and the keeper of its snapshots.
-fn written(dir: &Path, slots: u64) -> (Disk, Keeper) {
+fn written(dir: &Path, slots: u64) -> (Disk, SnapshotFiles) {
     drop(fresh(dir));
     let (mut disk, keeper, _, _) = open_all(dir).unwrap();
     for slot in 1..=slots {
@@ -154,7 +159,7 @@ fn a_chunk_is_given_to_a_peer() {
 fn a_snapshot_of_which_chunks_are_missing_is_given_up() {
     let dir = TempDir::new().unwrap();
     let (_disk, mut keeper) = written(dir.path(), 10);
-    let begun = |keeper: &mut Keeper, indices: &[u32]| {
+    let begun = |keeper: &mut SnapshotFiles, indices: &[u32]| {
         for index in indices {
             keeper.chunk(Slot::new(5), *index, b"chunk").unwrap();
         }

@@ -5,7 +5,7 @@ use prometheus::{IntCounterVec, Opts, Registry};
 
 /// Why a listener closed a connection.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Refusal {
+pub enum ConnectionRefusal {
     /// Too many connections of servers have not identified themselves yet.
     PeersFull,
     /// The connection did not speak the protocol of servers.
@@ -22,7 +22,7 @@ pub enum Refusal {
     HttpGarbage,
 }
 
-impl Refusal {
+impl ConnectionRefusal {
     const ALL: [Self; 7] = [
         Self::PeersFull,
         Self::PeerGarbage,
@@ -58,7 +58,7 @@ impl RefusedConnections {
             "Connections that this server closed, by listener and reason.",
         );
         let refused = IntCounterVec::new(refused, &["listener", "why"]).expect(VALID);
-        for refusal in Refusal::ALL {
+        for refusal in ConnectionRefusal::ALL {
             refused.with_label_values(&refusal.labels());
         }
         Self(refused)
@@ -74,7 +74,7 @@ impl RefusedConnections {
     }
 
     /// Counts a refused connection.
-    pub fn count(&self, refusal: Refusal) {
+    pub fn count(&self, refusal: ConnectionRefusal) {
         self.0.with_label_values(&refusal.labels()).inc();
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{Events, Words, Written, test};
 use crate::{
-    Appended, Host, HostError, Keeper, Kept, Log, Metrics, NodeSender, Options, Steps, SyncMode,
+    Appended, Host, HostError, HostOptions, Keeper, Kept, Log, Metrics, NodeSender, Steps, SyncMode,
 };
 use bytes::Bytes;
 use std::io;
@@ -169,7 +169,7 @@ impl Rig {
             keeper: Some(keeper),
         };
         let (sender, inbox) = NodeSender::new();
-        let options = Options {
+        let options = HostOptions {
             me: NodeId::new(1),
             sync: SyncMode::Inline,
             metrics: Metrics::default(),

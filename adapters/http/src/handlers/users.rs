@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::time::Duration;
 use tenure_core::config::{
-    ApiKey, Change, ConfigVersion, KeyHash, Right, Rule, Shared, UserQuota, Verb,
+    ApiKeyRecord, Change, ConfigVersion, KeyHash, Right, Rule, Shared, UserQuota, Verb,
 };
 use tenure_core::ids::ZoneId;
 use tenure_core::limits::API_KEY_MS_MAX;
@@ -50,7 +50,7 @@ documents! {
     }
 
     /// An API key. The servers store only its hash.
-    struct KeyBody of(key: &ApiKey, ends_soon: bool, now: ClusterTime, signer: &str) {
+    struct KeyBody of(key: &ApiKeyRecord, ends_soon: bool, now: ClusterTime, signer: &str) {
         /// The first digits of its SHA-256.
         hash: String = to_hex(&key.hash.0[..4]),
         /// The time until the key expires. 0 if it has expired.

@@ -12,7 +12,7 @@ use tenure_core::node::Secrets;
 use tenure_rt::net::{Dialer, Listener, OnLoopback, Stream};
 use tenure_rt::spawn;
 use tenure_rt::sync::watch;
-use tenure_rt::tls::{Acceptor, Authorities, Connector, Given, Identity, Port};
+use tenure_rt::tls::{Authorities, Connector, Given, OwnCertificate, Port, TlsAcceptor};
 
 const TOKEN_KEY: &str = "the key of all tokens";
 
@@ -32,13 +32,13 @@ impl Server {
     async fn start(world: &World) -> Self {
         let secrets = Secrets::new([7; 32]);
         let authority = Authorities::of(&secrets).expect("the key is good");
-        let server = Identity::server(&authority, Vec::new()).expect("the key is good");
-        let root = Identity::root(&authority).expect("the key is good");
+        let server = OwnCertificate::server(&authority, Vec::new()).expect("the key is good");
+        let root = OwnCertificate::root(&authority).expect("the key is good");
         let any = SocketAddr::from(([127, 0, 0, 1], 0));
         let listener = Listener::bind(any).await.expect("a port is free");
         let address = listener.local_addr().expect("it listens");
         let given = Given::default();
-        let acceptor = Acceptor::new(&server, &given, Port::Http);
+        let acceptor = TlsAcceptor::new(&server, &given, Port::Http);
         let mut served = served(world);
         let named: Arc<str> = authority.id().to_string().into();
         let cluster = Secure {
@@ -232,7 +232,7 @@ fn what_lasts_ends_when_the_certificate_by_which_it_was_asked_is_worth_nothing()
         let off = world.ask(Method::PATCH, "/v1/config?rights=off", &[], "");
         assert_eq!(off.await.status, 200);
         let company = Authorities::of(&Secrets::new([8; 32])).expect("the key is good");
-        let owner = Identity::root(&company).expect("the key is good");
+        let owner = OwnCertificate::root(&company).expect("the key is good");
         let believed = server.given.believe(company.pem().as_bytes(), b"");
         believed.expect("it is an authority");
         let ours = server.authority.parse().expect("it names an authority");

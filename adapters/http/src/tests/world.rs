@@ -31,7 +31,7 @@ use tenure_core::replica::message::Message;
 use tenure_core::replica::record::{Record, Recovered};
 use tenure_core::time::HostTime;
 use tenure_host::{
-    Appended, Group, Host, Log, NodeSender, Options, Peers, Steps, SyncMode, publish,
+    Appended, Group, Host, HostOptions, Log, NodeSender, Peers, Steps, SyncMode, publish,
 };
 use tenure_rt::net::Dialer;
 use tenure_rt::tls::Given;
@@ -205,7 +205,7 @@ impl World {
         let (sender, inbox) = NodeSender::new();
         let registry = Registry::new();
         sender.refused().show(&registry);
-        let options = Options {
+        let options = HostOptions {
             me: config.me(),
             sync: SyncMode::Inline,
             metrics: tenure_host::Metrics::new(&registry),

@@ -2,7 +2,7 @@
 
 use super::caller::Judge;
 use super::trust::CertificateRole;
-use super::{Acceptor, Connector, PeerIdentity, Port, User, failed};
+use super::{Connector, PeerIdentity, Port, TlsAcceptor, User, failed};
 use crate::clock;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConnection, Connection, Error, InvalidMessage, ServerConnection};
@@ -66,7 +66,7 @@ impl TlsStream {
     /// Makes the handshake with a client, and returns its identity.
     pub(crate) async fn accept(
         socket: TcpStream,
-        with: &Acceptor,
+        with: &TlsAcceptor,
     ) -> io::Result<(Self, PeerIdentity)> {
         let tls = ServerConnection::new(with.config.clone()).map_err(io::Error::other)?;
         let for_plain = (with.port == Port::Http).then_some(FOR_PLAIN_HTTP);

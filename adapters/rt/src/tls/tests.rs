@@ -1,6 +1,6 @@
 //! Handshakes over real sockets.
 
-use super::{Acceptor, Authorities, AuthorityId, Connector, Given, Identity, Port, User};
+use super::{Authorities, AuthorityId, Connector, Given, OwnCertificate, Port, TlsAcceptor, User};
 use crate::net::{Dialer, Listener, OnLoopback, Stream};
 use crate::{block_on, spawn};
 use bytes::BytesMut;
@@ -26,10 +26,10 @@ async fn listen(authority: &Authorities, port: Port) -> Listener {
 /// A listener of a server with certificates that an operator provided.
 async fn listen_with(authority: &Authorities, given: &Given, port: Port) -> Listener {
     let hosts = vec!["db1.example".to_owned(), "127.0.0.1".to_owned()];
-    let server = Identity::server(authority, hosts).expect("the names are good");
+    let server = OwnCertificate::server(authority, hosts).expect("the names are good");
     let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     let listener = Listener::bind(any).await.expect("a port is free");
-    listener.with_tls(Some(Acceptor::new(&server, given, port)))
+    listener.with_tls(Some(TlsAcceptor::new(&server, given, port)))
 }
 
 /// Connects a dialer to a listener. Returns the result of each side.
@@ -68,8 +68,11 @@ fn every_server_makes_the_same_authority_of_the_token_key() {
 fn each_caller_is_known_by_its_certificate() {
     let callers = |authority: &Authorities| {
         [
-            (Identity::server(authority, Vec::new()).ok(), User::Server),
-            (Identity::root(authority).ok(), User::Root),
+            (
+                OwnCertificate::server(authority, Vec::new()).ok(),
+                User::Server,
+            ),
+            (OwnCertificate::root(authority).ok(), User::Root),
             (None, User::Anonymous),
         ]
     };
@@ -101,12 +104,12 @@ fn each_caller_is_known_by_its_certificate() {
 fn a_certificate_of_another_cluster_proves_nothing() {
     block_on(async {
         let (ours, theirs) = (authority(1), authority(2));
-        let root = Identity::root(&theirs).ok();
+        let root = OwnCertificate::root(&theirs).ok();
         let dialer = Dialer::with(Connector::new(ours.id(), root.as_ref()), OnLoopback::Tls);
         let (taken, _) = meet(listen(&ours, Port::Clients).await, dialer).await;
         let user = taken.expect("it may say who it is later").caller().user();
         assert!(matches!(user, User::Refused(_)), "{user:?}");
-        let server = Identity::server(&theirs, Vec::new()).ok();
+        let server = OwnCertificate::server(&theirs, Vec::new()).ok();
         let dialer = Dialer::with(Connector::new(ours.id(), server.as_ref()), OnLoopback::Tls);
         let (taken, _) = meet(listen(&ours, Port::Peers).await, dialer).await;
         assert!(taken.is_err());
@@ -132,9 +135,12 @@ fn an_operator_is_no_server() {
         let ours = authority(1);
         let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         let listener = Listener::bind(any).await.expect("a port is free");
-        let root = Identity::root(&ours).expect("the key is good");
-        let listener =
-            listener.with_tls(Some(Acceptor::new(&root, &Given::default(), Port::Clients)));
+        let root = OwnCertificate::root(&ours).expect("the key is good");
+        let listener = listener.with_tls(Some(TlsAcceptor::new(
+            &root,
+            &Given::default(),
+            Port::Clients,
+        )));
         let (_, dialed) = meet(
             listener,
             Dialer::with(Connector::new(ours.id(), None), OnLoopback::Tls),

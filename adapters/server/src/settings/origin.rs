@@ -9,7 +9,7 @@ use tenure_core::values::{Address, Invitation};
 /// How a server gets its cluster at its first start. Later the data directory says to which one it
 /// belongs.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Origin {
+pub enum ClusterSource {
     /// It founds a new cluster with the other members of this list. A list of one member does not
     /// found a cluster.
     Listed(Box<Config>),
@@ -24,7 +24,7 @@ pub enum Origin {
     Remembered,
 }
 
-impl Origin {
+impl ClusterSource {
     /// The members, if they are listed.
     pub(crate) fn listed(&self) -> Option<&Config> {
         match self {

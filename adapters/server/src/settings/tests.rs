@@ -1,4 +1,4 @@
-use super::{DEV_PORT, Join, JoinCredential, Origin, Settings, TokenKey};
+use super::{ClusterSource, DEV_PORT, Join, JoinCredential, Settings, TokenKey};
 use std::path::Path;
 use tenure_core::config::Config;
 use tenure_core::ids::NodeId;
@@ -229,18 +229,18 @@ fn a_newcomer_says_where_it_is_and_whom_it_asks() {
         addresses: vec!["127.0.0.1:7600".to_owned()],
         proof: Some(JoinCredential::TokenFile("/etc/join.token".into())),
     };
-    assert_eq!(settings.origin, Origin::Join(join));
+    assert_eq!(settings.origin, ClusterSource::Join(join));
     assert_eq!(settings.member.client, "127.0.0.1:7631");
     let added = parse(&NEWCOMER.replace("token_file = \"join.token\"", "id = 4"));
-    let Origin::Join(join) = added.origin else {
+    let ClusterSource::Join(join) = added.origin else {
         panic!("it joins");
     };
     assert_eq!(join.proof, Some(JoinCredential::Id(NodeId::new(4))));
     let (founder, _) = NEWCOMER.split_once("[join]").expect("it joins");
     let mut founder = parse(&founder.replace("token_key = \"token.key\"", ""));
-    assert_eq!(founder.origin, Origin::Remembered);
+    assert_eq!(founder.origin, ClusterSource::Remembered);
     assert_eq!(founder.bootstrap(), Ok(()));
-    assert_eq!(founder.origin, Origin::Bootstrap(None));
+    assert_eq!(founder.origin, ClusterSource::Bootstrap(None));
     assert_eq!(
         founder.token_key,
         TokenKey::Own("/etc/data/token.key".into())

@@ -10,7 +10,7 @@ use tenure_core::config::{Config, Membership};
 use tenure_core::ids::NodeId;
 use tenure_core::wire::peer::HelloRefusal;
 use tenure_host::HostError;
-use tenure_host::metrics::Refusal;
+use tenure_host::metrics::ConnectionRefusal;
 use tenure_rt::tls::is_foreign;
 
 /// How many refusals are remembered, so that each is logged only once. Unknown servers may use any
@@ -117,7 +117,9 @@ impl MeshState {
                     (false, _) => {}
                 }
                 if let LinkError::Refused(_) = ended {
-                    self.sender.refused().count(Refusal::PeerUnwelcome);
+                    self.sender
+                        .refused()
+                        .count(ConnectionRefusal::PeerUnwelcome);
                 }
                 if let (LinkError::Unwelcome { refusal, .. }, Some(peer)) = (ended, peer) {
                     self.unwelcome(peer, *refusal).await;
@@ -134,7 +136,7 @@ impl MeshState {
                 tracing::debug!("{name} at {address}: {ended}");
             }
             LinkError::Frame(_) | LinkError::Order => {
-                self.sender.refused().count(Refusal::PeerGarbage);
+                self.sender.refused().count(ConnectionRefusal::PeerGarbage);
                 tracing::warn!("{name} at {address}: {ended}");
             }
         }

@@ -5,7 +5,9 @@ use crate::bootstrap::{FoundingError, found};
 use crate::link::{self, First};
 use bytes::BytesMut;
 use std::time::Duration;
-use tenure_core::bootstrap::{Bootstrap, BootstrapMessage, Founders, Record, Stage};
+use tenure_core::bootstrap::{
+    Bootstrap, BootstrapMessage, BootstrapRecord, BootstrapStage, Founders,
+};
 use tenure_core::config::{Config, Member};
 use tenure_core::ids::{ClusterId, Incarnation, NodeId};
 use tenure_core::wire::peer::{self, Body, HelloRefusal};
@@ -51,10 +53,15 @@ async fn seeker() -> (Seeker, Listener) {
     let config = Config::new(CLUSTER, ONE, members).expect("it is right");
     let founding = Bootstrap::begin(config, None, Incarnation::new(10)).expect("it kept nothing");
     let (says, waits) = watch::channel(String::new());
-    let end =
-        spawn(
-            async move { found((&own, Dialer::PLAIN), founding, |_: &Record| Ok(()), &says).await },
-        );
+    let end = spawn(async move {
+        found(
+            (&own, Dialer::PLAIN),
+            founding,
+            |_: &BootstrapRecord| Ok(()),
+            &says,
+        )
+        .await
+    });
     (Seeker { end, waits }, other)
 }
 
@@ -75,8 +82,8 @@ async fn answer(listener: &Listener, answer: impl Fn(&BootstrapMessage) -> Body)
 /// The answer of server 2, which agrees to every question.
 fn agrees(question: &BootstrapMessage) -> Body {
     let stage = match &question.stage {
-        Stage::Agreed(founders) => Stage::Agreed(founders.clone()),
-        Stage::Alone | Stage::Founded(_) => Stage::Alone,
+        BootstrapStage::Agreed(founders) => BootstrapStage::Agreed(founders.clone()),
+        BootstrapStage::Alone | BootstrapStage::Founded(_) => BootstrapStage::Alone,
     };
     Body::Founding(BootstrapMessage {
         node: question.to,

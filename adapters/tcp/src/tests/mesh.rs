@@ -14,7 +14,7 @@ use tenure_core::node::output::Output;
 use tenure_core::replica::message::Message;
 use tenure_core::time::{ClusterTime, HostTime};
 use tenure_core::wire::peer::{self, Body, HelloRefusal, PeerHandshake};
-use tenure_host::{Host, HostError, Metrics, NodeSender, Options, Steps, SyncMode, publish};
+use tenure_host::{Host, HostError, HostOptions, Metrics, NodeSender, Steps, SyncMode, publish};
 use tenure_rt::net::{Dialer, Listener};
 use tenure_rt::{JoinHandle, clock, spawn};
 
@@ -127,7 +127,7 @@ fn start_by(
     let at = (contacts, dialer);
     let mesh = Mesh::start(at, published, handshake, store, listener, sender.clone());
     let heard = Arc::<Mutex<Vec<String>>>::default();
-    let options = Options {
+    let options = HostOptions {
         me: config.me(),
         sync: SyncMode::Inline,
         metrics: Metrics::default(),

@@ -17,10 +17,10 @@ use tenure_core::replica::message::Message;
 use tenure_core::time::HostTime;
 use tenure_core::wire::client::{ClientConnection, Heard, ServerMessage, numbers};
 use tenure_core::wire::codes;
-use tenure_host::{Host, Metrics, NodeSender, Options, Peers, Steps, SyncMode, publish};
+use tenure_host::{Host, HostOptions, Metrics, NodeSender, Peers, Steps, SyncMode, publish};
 use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::net::{Dialer, Listener, OnLoopback, Stream};
-use tenure_rt::tls::{Acceptor, Authorities, Connector, Given, Identity, Port};
+use tenure_rt::tls::{Authorities, Connector, Given, OwnCertificate, Port, TlsAcceptor};
 use tenure_rt::{clock, spawn};
 
 /// The only API key that the script accepts.
@@ -101,7 +101,7 @@ async fn serve((listener, address): (Listener, String), patience: Duration) -> S
         NoLog,
         Alone,
         inbox,
-        Options {
+        HostOptions {
             me,
             sync,
             metrics: Metrics::default(),
@@ -267,16 +267,16 @@ async fn secure(ours: &Authorities, company: &Authorities, patience: Duration) -
     let given = Given::default();
     let believed = given.believe(company.pem().as_bytes(), b"");
     believed.expect("it is an authority");
-    let me = Identity::server(ours, Vec::new()).expect("the key is good");
+    let me = OwnCertificate::server(ours, Vec::new()).expect("the key is good");
     let (listener, address) = listen().await;
-    let tls = Acceptor::new(&me, &given, Port::Clients);
+    let tls = TlsAcceptor::new(&me, &given, Port::Clients);
     let listener = listener.with_tls(Some(tls));
     (serve((listener, address), patience).await, given)
 }
 
 /// Connects to a server of `ours` with a certificate of `owner`, or without one.
 async fn connect(server: &Server, ours: &Authorities, owner: Option<&Authorities>) -> Connection {
-    let owner = owner.map(|of| Identity::root(of).expect("the key is good"));
+    let owner = owner.map(|of| OwnCertificate::root(of).expect("the key is good"));
     let connector = Connector::new(ours.id(), owner.as_ref());
     Connection::by(&Dialer::with(connector, OnLoopback::Tls), server).await
 }

@@ -1,6 +1,6 @@
 //! API keys that expire soon, so that their users can replace them in time.
 
-use super::{ApiKey, Rights};
+use super::{ApiKeyRecord, Rights};
 use crate::time::ClusterTime;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -9,7 +9,7 @@ use core::time::Duration;
 /// How long before its expiry an API key is reported.
 const SOON: Duration = Duration::from_hours(30 * 24);
 
-impl ApiKey {
+impl ApiKeyRecord {
     /// Whether the key expires within 30 days.
     pub fn ends_soon(&self, now: ClusterTime) -> bool {
         self.until.since(now) <= SOON
@@ -19,7 +19,7 @@ impl ApiKey {
 impl Rights {
     /// The API keys that are valid and in use. It omits keys whose user has a newer one that lasts
     /// longer, since clients are to use that.
-    pub fn keys_in_use(&self, now: ClusterTime) -> Vec<&ApiKey> {
+    pub fn keys_in_use(&self, now: ClusterTime) -> Vec<&ApiKeyRecord> {
         let mut newer = BTreeMap::<&str, ClusterTime>::new();
         let mut in_use = Vec::new();
         for key in self.keys.iter().rev().filter(|key| key.until > now) {

@@ -4,7 +4,7 @@ use super::Leading;
 use crate::entry::Entry;
 use crate::ids::{Ballot, NodeId, Slot};
 use crate::replica::fitness::Space;
-use crate::replica::log::Log;
+use crate::replica::log::MemoryLog;
 use crate::replica::message::Message;
 use crate::replica::{Effect, Replica, Role};
 use crate::time::HostTime;
@@ -211,7 +211,7 @@ impl Progress {
 }
 
 /// Consecutive entries from `first` on, as many as fit one message.
-fn gather(log: &Log, first: Slot, next: Slot, bytes_max: usize) -> Vec<Entry> {
+fn gather(log: &MemoryLog, first: Slot, next: Slot, bytes_max: usize) -> Vec<Entry> {
     let mut entries = Vec::new();
     let (mut slot, mut bytes) = (first, 0);
     while slot < next

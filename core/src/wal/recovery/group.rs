@@ -54,7 +54,7 @@ pub(super) struct IntactGroup<'a> {
 
 /// The first record of a group that cannot be read.
 #[derive(Debug)]
-pub(super) struct Broken {
+pub(super) struct BrokenGroup {
     pub(super) at: usize,
     pub(super) problem: Problem,
 }
@@ -63,11 +63,11 @@ pub(super) struct Broken {
 pub(super) fn read<'a>(
     segment: &Segment<'a>,
     start: GroupStart,
-) -> Result<IntactGroup<'a>, Broken> {
+) -> Result<IntactGroup<'a>, BrokenGroup> {
     let mut records = Vec::new();
     let (mut at, mut chain) = (start.records, start.chain);
     loop {
-        let broken = |problem| Broken { at, problem };
+        let broken = |problem| BrokenGroup { at, problem };
         let found = record_at(segment.bytes, at, segment.first, segment.seed, chain)
             .and_then(|found| belongs(found, at - start.at))
             .map_err(broken)?;
@@ -171,7 +171,7 @@ fn traces(segment: &Segment<'_>, start: usize, end: usize) -> Traces {
 pub(super) fn judge(
     segment: &Segment<'_>,
     start: GroupStart,
-    broken: Broken,
+    broken: BrokenGroup,
 ) -> Result<Verdict, Damage> {
     let bytes = segment.bytes;
     let written = written_end(bytes, start.at);

@@ -24,7 +24,7 @@ fn id(slot: u64, hash: u64) -> SnapshotId {
 }
 
 fn read(id: SnapshotId, file: &[u8]) -> Result<(Vec<Vec<u8>>, Contents), SnapshotDamage> {
-    let mut reader = Reader::new(CLUSTER, id, file.len() as u64);
+    let mut reader = SnapshotReader::new(CLUSTER, id, file.len() as u64);
     let (mut chunks, mut at) = (Vec::new(), 0);
     while !reader.is_done() {
         let wanted = reader.wants()?;
@@ -120,7 +120,7 @@ fn another_snapshots_file_is_refused_by_name() {
     assert_eq!(problem(id(8, 77)), field("the slot", 8, 9));
     assert_eq!(problem(id(9, 78)), field("the hash", 78, 77));
     let other = ClusterId([1; 16]);
-    let mut reader = Reader::new(other, id(9, 77), file.len() as u64);
+    let mut reader = SnapshotReader::new(other, id(9, 77), file.len() as u64);
     let damage = reader.take(&file[..HEADER_BYTES]).unwrap_err();
     assert_eq!(
         damage.problem,

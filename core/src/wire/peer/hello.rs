@@ -6,7 +6,7 @@
 //! link.
 
 use super::{FrameError, Header, VERSION, cluster_hash};
-use crate::bootstrap::{self, BootstrapMessage, Stage};
+use crate::bootstrap::{self, BootstrapMessage, BootstrapStage};
 use crate::config::{Config, ConfigRelation, ConfigVersion};
 use crate::ids::{Boot, ClusterId, Epoch, GroupId, Incarnation, NodeId};
 use crate::limits::MEMBERS_MAX;
@@ -260,7 +260,7 @@ impl PeerHandshake {
                 node: self.config.me(),
                 to: node,
                 incarnation: self.incarnation,
-                stage: Stage::Founded(found),
+                stage: BootstrapStage::Founded(found),
             }),
         }
     }

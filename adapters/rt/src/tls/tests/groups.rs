@@ -2,7 +2,7 @@
 
 use super::authority;
 use crate::tls::trust::{Believed, ServerVerifier};
-use crate::tls::{Acceptor, Connector, Given, Identity, Port};
+use crate::tls::{Connector, Given, OwnCertificate, Port, TlsAcceptor};
 use rustls::crypto::CryptoProvider;
 use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
 use rustls::{ClientConfig, ClientConnection, NamedGroup, ServerConnection};
@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 /// The group that a server chooses for this client. None if it refuses the client.
 fn chosen(client: Arc<ClientConfig>) -> Option<NamedGroup> {
-    let server = Identity::server(&authority(1), Vec::new()).expect("the key is good");
-    let acceptor = Acceptor::new(&server, &Given::default(), Port::Clients);
+    let server = OwnCertificate::server(&authority(1), Vec::new()).expect("the key is good");
+    let acceptor = TlsAcceptor::new(&server, &Given::default(), Port::Clients);
     let mut server = ServerConnection::new(acceptor.config).expect("it is complete");
     let name = "tenure.internal".try_into().expect("it is a name");
     let mut client = ClientConnection::new(client, name).expect("it is complete");

@@ -2,7 +2,7 @@
 
 use super::{authority, listen, meet, say};
 use crate::net::{Dialer, OnLoopback};
-use crate::tls::{Authorities, Connector, Identity, Port, User};
+use crate::tls::{Authorities, Connector, OwnCertificate, Port, User};
 use crate::{block_on, clock};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, UnixTime};
@@ -38,7 +38,7 @@ fn servers_and_clients_of_neighbouring_steps_know_each_other() {
     block_on(async {
         for (one, next) in steps.iter().zip(&steps[1..]) {
             for (server, caller) in [(one, next), (next, one)] {
-                let me = Identity::server(&of(caller), Vec::new()).expect("the key is good");
+                let me = OwnCertificate::server(&of(caller), Vec::new()).expect("the key is good");
                 assert!(is_met(server, Port::Peers, Connector::within(&me)).await);
             }
             // An API key names one authority, which all servers can prove between two steps.
@@ -61,13 +61,13 @@ fn servers_and_clients_of_neighbouring_steps_know_each_other() {
 fn the_old_key_proves_nothing_after_the_rotation() {
     block_on(async {
         let (old, new) = (of(&added()), of(&Secrets::new(NEW)));
-        let root = Identity::root(&old).expect("the key is good");
+        let root = OwnCertificate::root(&old).expect("the key is good");
         let dialer = Dialer::with(Connector::within(&root), OnLoopback::Tls);
         let (taken, _) = meet(listen(&new, Port::Clients).await, dialer).await;
         let user = taken.expect("it may say who it is later").caller().user();
         assert!(matches!(user, User::Refused(_)), "{user:?}");
 
-        let server = Identity::server(&old, Vec::new()).expect("the key is good");
+        let server = OwnCertificate::server(&old, Vec::new()).expect("the key is good");
         let to_new = Connector::new(new.id(), Some(&server));
         assert!(!is_met(&Secrets::new(NEW), Port::Peers, to_new).await);
         let client = Connector::new(new.id(), None);
@@ -80,7 +80,7 @@ fn the_old_key_proves_nothing_after_the_rotation() {
 fn a_connection_outlives_a_rotation_and_proves_what_its_key_is_worth() {
     block_on(async {
         let (ours, theirs) = (authority(1), authority(1));
-        let root = Identity::root(&theirs).expect("the key is good");
+        let root = OwnCertificate::root(&theirs).expect("the key is good");
         let dialer = Dialer::with(Connector::within(&root), OnLoopback::Tls);
         let (taken, dialed) = meet(listen(&ours, Port::Clients).await, dialer).await;
         let (mut taken, mut dialed) = (taken.expect("it is let in"), dialed.expect("it is"));
@@ -116,7 +116,7 @@ fn a_file_with_one_authority_is_enough_and_the_old_one_ends_with_its_key() {
         (&swapped(), true, true),
         (&new, false, true),
     ] {
-        let identity = Identity::server(&of(server), Vec::new()).expect("the key is good");
+        let identity = OwnCertificate::server(&of(server), Vec::new()).expect("the key is good");
         let chain = identity.0.now().cert.clone();
         for (files, is_good) in [(&before[..], trusts_before), (&after[..], trusts_after)] {
             for file in files {

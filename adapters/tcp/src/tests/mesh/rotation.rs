@@ -5,11 +5,11 @@ use crate::tests::{listen, test};
 use tenure_core::config::Config;
 use tenure_core::node::{Second, Secrets};
 use tenure_rt::net::{Dialer, Listener, OnLoopback};
-use tenure_rt::tls::{Acceptor, Authorities, Connector, Given, Identity, Port};
+use tenure_rt::tls::{Authorities, Connector, Given, OwnCertificate, Port, TlsAcceptor};
 
 fn start(authorities: &Authorities, config: &Config, listener: Listener) -> Server {
-    let me = Identity::server(authorities, Vec::new()).expect("the key is good");
-    let acceptor = Acceptor::new(&me, &Given::default(), Port::Peers);
+    let me = OwnCertificate::server(authorities, Vec::new()).expect("the key is good");
+    let acceptor = TlsAcceptor::new(&me, &Given::default(), Port::Peers);
     let dialer = Dialer::with(Connector::within(&me), OnLoopback::Tls);
     let listener = listener.with_tls(Some(acceptor));
     let incarnation = 100 + config.me().get();

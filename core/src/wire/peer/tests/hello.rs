@@ -1,7 +1,7 @@
 //! Which servers are admitted.
 
 use super::super::*;
-use crate::bootstrap::{Bootstrap, BootstrapMessage, Founders, Stage};
+use crate::bootstrap::{Bootstrap, BootstrapMessage, BootstrapStage, Founders};
 use crate::config::{Change, Config, ConfigVersion, Member, Role};
 use crate::ids::{ChangeId, Slot};
 use crate::time::ClusterTime;
@@ -103,9 +103,12 @@ fn founding_samples() -> [(&'static str, Body); 3] {
         ..founder()
     };
     let stages = [
-        ("founding_alone", Stage::Alone),
-        ("founding_agreed", Stage::Agreed(founders)),
-        ("founding_founded", Stage::Founded(Incarnation::new(0x3344))),
+        ("founding_alone", BootstrapStage::Alone),
+        ("founding_agreed", BootstrapStage::Agreed(founders)),
+        (
+            "founding_founded",
+            BootstrapStage::Founded(Incarnation::new(0x3344)),
+        ),
     ];
     stages.map(|(name, stage)| {
         let word = word.clone();
@@ -128,7 +131,7 @@ fn a_cluster_that_stands_lets_only_those_found_it_that_it_began_with() {
     let (expected, found) = (Incarnation::new(102), Incarnation::new(103));
     door.remember(node, expected, Boot::new(0));
     let answer = door.answer_founder(&founder()).unwrap();
-    assert_eq!(answer.stage, Stage::Founded(expected));
+    assert_eq!(answer.stage, BootstrapStage::Founded(expected));
     assert_eq!(
         (answer.node, answer.incarnation),
         (NodeId::new(1), Incarnation::new(101))
