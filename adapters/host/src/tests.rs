@@ -530,7 +530,7 @@ fn the_last_group_gets_a_trailing_seal() {
         let events = rig.events.all();
         let answered = events.iter().position(|event| event == "reply 1");
         let trailing = events.iter().rposition(|event| event == "seal");
-        assert!(answered < trailing, "nobody waits for it: {events:?}");
+        assert!(answered < trailing, "no client waits for it: {events:?}");
         // There is no third seal: an empty group needs none.
         clock::sleep(Duration::from_millis(30)).await;
         assert_eq!(rig.events.count("seal"), 2);

@@ -13,7 +13,7 @@ async fn pair() -> (Stream, Stream) {
     let (taken, _) = listener.accept().await;
     let dialed = dialed.await.expect("the task lives");
     let taken = taken.greet().await.expect("there is nothing to do");
-    (taken, dialed.expect("somebody listens"))
+    (taken, dialed.expect("a server listens"))
 }
 
 fn limits(output_bytes_max: usize) -> duplex::OutputLimits {
@@ -230,20 +230,20 @@ fn a_hyper_timer_measures_time() {
 
 /// Some addresses of a name may be silent, and some may have no listener.
 #[test]
-fn the_first_address_of_a_name_at_which_anybody_answers_is_taken() {
+fn the_first_address_of_a_name_at_which_a_server_answers_is_taken() {
     block_on(async {
         let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         let gone = Listener::bind(any).await.expect("a port is free");
-        let nobody = gone.local_addr().expect("it is bound");
+        let unused = gone.local_addr().expect("it is bound");
         drop(gone);
         let listener = Listener::bind(any).await.expect("a port is free");
         let there = listener.local_addr().expect("it is bound");
         let patience = Duration::from_secs(20);
-        let dialed = Dialer::PLAIN.dial_any(&[nobody, there], patience).await;
-        let _dialed = dialed.expect("somebody listens at the second");
+        let dialed = Dialer::PLAIN.dial_any(&[unused, there], patience).await;
+        let _dialed = dialed.expect("a server listens at the second");
         let accepted = clock::timeout(patience, listener.accept()).await;
         assert!(accepted.is_some(), "the connection goes to the second");
-        assert!(Dialer::PLAIN.dial_any(&[nobody], patience).await.is_err());
+        assert!(Dialer::PLAIN.dial_any(&[unused], patience).await.is_err());
         assert!(Dialer::PLAIN.dial_any(&[], patience).await.is_err());
         let named = Dialer::PLAIN
             .dial(&format!("localhost:{}", there.port()), patience)

@@ -270,7 +270,7 @@ mod tests {
         assert_eq!(answer(3, &begun, &now), None, "not the number of a member");
         assert_eq!(answer(2, &genesis(2), &now), None, "two clusters");
         assert_eq!(answer(2, &begun, &now[1..]), None);
-        assert_eq!(answer(1, &begun, &hex(&begun)), None, "nobody joined");
+        assert_eq!(answer(1, &begun, &hex(&begun)), None, "no server joined");
     }
 
     #[test]
@@ -280,7 +280,7 @@ mod tests {
         let said = refused(address, 503, &problem).expect("another one may");
         assert_eq!(said, "127.0.0.1:7600: no quorum serves (no-quorum)");
         assert!(refused(address, 429, &problem).is_ok() && refused(address, 500, &problem).is_ok());
-        let problem = json!({"code": "not-invited", "detail": "nobody was"});
+        let problem = json!({"code": "not-invited", "detail": "no server was"});
         let error = refused(address, 403, &problem).expect_err("it is final");
         assert!(matches!(error, JoinError::Refused { .. }), "{error}");
     }

@@ -157,7 +157,7 @@ mod tests {
     fn who_was_let_in_is_known_at_the_next_start_or_there_is_none() {
         let folder = tempfile::tempdir().expect("there is room");
         let dir = folder.path();
-        assert!(load_peers(dir).expect("nobody was").is_empty());
+        assert!(load_peers(dir).expect("no peer was").is_empty());
         let pair = |node, incarnation| (NodeId::new(node), Incarnation::new(incarnation));
         let known = BTreeMap::from([pair(2, 20), pair(3, u64::MAX)]);
         save_peers(dir, &known).expect("there is room");

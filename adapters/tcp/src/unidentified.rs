@@ -47,7 +47,7 @@ mod tests {
     use tenure_rt::block_on;
 
     #[test]
-    fn whoever_is_silent_longest_makes_room() {
+    fn the_connection_that_is_silent_longest_makes_room() {
         let heard = block_on(async {
             let mut strangers = UnidentifiedConnections::default();
             let (first, was_full) = strangers.admit();

@@ -112,10 +112,10 @@ fn who_said_that_it_agreed_may_be_gone_then_and_who_was_alone_may_not() {
 }
 
 #[test]
-fn a_list_of_one_asks_nobody() {
+fn a_list_of_one_asks_no_server() {
     let mut one = alone(1, 1);
     let BootstrapStep::Keep(record) = judged(&one, &[]) else {
-        panic!("nobody else is needed");
+        panic!("no other server is needed");
     };
     one.kept(record);
     assert_eq!(
@@ -160,7 +160,7 @@ fn who_is_not_with_it_is_named_with_the_reason() {
     let strange = changed(&three, |word| word.node = NodeId::new(2));
     let answers = BTreeMap::from([(NodeId::new(2), word(&two)), (NodeId::new(3), strange)]);
     let BootstrapStep::Wait(obstacles) = one.judge(&answers) else {
-        panic!("somebody else answers");
+        panic!("another server answers");
     };
     let found = NodeId::new(2);
     assert_eq!(obstacles[1], (NodeId::new(3), Obstacle::Member { found }));

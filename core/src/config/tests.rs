@@ -296,8 +296,8 @@ fn who_drains_is_in_the_bytes_and_in_the_hash() {
     assert!(drained.drains(NodeId::new(2)) && !drained.drains(NodeId::new(3)));
     let bytes = drained.encode();
     assert_eq!(Shared::parse(&bytes), Ok(drained.clone()));
-    let nobody = changed(&sample(), 302, &drain(2, false)).unwrap();
-    assert_ne!(nobody.mark(), drained.mark());
+    let outcome = changed(&sample(), 302, &drain(2, false)).unwrap();
+    assert_ne!(outcome.mark(), drained.mark());
     let back = changed(&drained, 303, &drain(2, false)).unwrap();
     assert!(!back.drains(NodeId::new(2)));
     let mut stranger = drained.clone();
@@ -315,8 +315,8 @@ fn which_zones_are_closed_is_in_the_bytes_and_in_the_hash() {
         changed(shared, at, &Change::Access { name, access })
     };
     let no_such = Refused::Unfit(ChangeConflict::NoSuchZone);
-    let nobody = shut(&sample(), 302, "nobody", Access::Frozen);
-    assert_eq!(nobody.unwrap_err(), no_such);
+    let outcome = shut(&sample(), 302, "missing", Access::Frozen);
+    assert_eq!(outcome.unwrap_err(), no_such);
     let frozen = shut(&sample(), 302, "prod", Access::Frozen).unwrap();
     let drained = shut(&sample(), 302, "prod", Access::Draining).unwrap();
     assert_ne!(frozen.mark(), drained.mark());

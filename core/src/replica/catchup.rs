@@ -77,8 +77,8 @@ impl Replica {
         let count = u64::try_from(others().count()).unwrap_or(u64::MAX);
         let turn = self.rng.next().checked_rem(count);
         let index = turn.and_then(|index| usize::try_from(index).ok());
-        let anybody = others().nth(index.unwrap_or_default());
-        if let Some(to) = known.or(anybody) {
+        let any_peer = others().nth(index.unwrap_or_default());
+        if let Some(to) = known.or(any_peer) {
             out.push(Effect::send(to, Message::CatchUp { from }));
         }
     }

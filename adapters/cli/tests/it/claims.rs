@@ -24,7 +24,7 @@ impl Service {
         let child = command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let child = child.spawn().expect("the binary runs");
         let ticket = || self.json(&["show", name])["waiters"][0]["ticket"].clone();
-        wait_until("somebody waits", || ticket().is_string());
+        wait_until("a client waits", || ticket().is_string());
         (child, ticket().as_str().expect("it is text").to_owned())
     }
 }

@@ -10,10 +10,10 @@ use std::path::Path;
 #[test]
 fn who_finds_no_server_hears_whom_he_asked_and_what_each_said() {
     let service = Service::start();
-    let (http, nobody) = (service.http(), "127.0.0.1:9");
-    let both = format!("{nobody},{http}");
+    let (http, unused) = (service.http(), "127.0.0.1:9");
+    let both = format!("{unused},{http}");
     let show = ["show", "a", "--patience", "300ms", "--endpoints", &both];
-    let silent = format!("{nobody} Connection refused");
+    let silent = format!("{unused} Connection refused");
     let wrong = format!("{http} accepts connections but does not answer");
     let parts = ["no server answered in time: ", &silent, &wrong];
     assert_fails(&output(&show), 75, &parts);
@@ -58,7 +58,7 @@ fn who_waits_for_a_server_at_a_terminal_hears_so() {
 #[test]
 fn what_only_the_server_knows_to_be_wrong_is_a_wrong_word_too() {
     let service = Service::start();
-    let zone = service.run(&["lock", "a", "--zone", "nobody", "--", "true"]);
+    let zone = service.run(&["lock", "a", "--zone", "missing", "--", "true"]);
     assert_fails(&zone, 2, &["there is no such zone"]);
 }
 
@@ -101,10 +101,10 @@ fn what_a_newcomer_lacks_is_named_before_it_starts() {
     fs::set_permissions(&key, Permissions::from_mode(0o644)).expect("it is ours");
     let port = free_ports();
     let at = |above: u16| format!("127.0.0.1:{}", port + above);
-    let (http, client, peer, nobody) = (at(0), at(1), at(2), at(3));
+    let (http, client, peer, unused) = (at(0), at(1), at(2), at(3));
     let text = format!(
         "data = \"data\"\ntoken_key = \"key\"\n[listen]\npeer = \"{peer}\"\nclient = \"{client}\"\n\
-         http = \"{http}\"\n[join]\naddresses = [\"{nobody}\"]\ntoken_file = \"token\"\n"
+         http = \"{http}\"\n[join]\naddresses = [\"{unused}\"]\ntoken_file = \"token\"\n"
     );
     fs::write(&file, text).expect("there is room");
     let looked = output(&["doctor", "--config", &path(&file)]);

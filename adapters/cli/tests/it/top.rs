@@ -13,7 +13,7 @@ fn contended() -> Service {
     let words = ["acquire", "busy", "--holder", "late", "--wait", "60s"];
     let mut waits = service.command(&words);
     let mut waits = waits.stdout(Stdio::null()).spawn().expect("it runs");
-    wait_until("somebody waits", || {
+    wait_until("a client waits", || {
         service.good(&["queue"]).contains("late")
     });
     std::thread::spawn(move || waits.wait());
@@ -40,7 +40,7 @@ fn it_answers_keys_and_gives_the_terminal_back() {
 }
 
 #[test]
-fn it_gives_the_terminal_back_to_whoever_stops_it() {
+fn it_gives_the_terminal_back_when_it_is_stopped() {
     let service = contended();
     for name in ["-TERM", "-INT"] {
         let mut terminal = Terminal::run(&mut service.command(&["top"]));
@@ -55,7 +55,7 @@ fn it_gives_the_terminal_back_to_whoever_stops_it() {
 }
 
 #[test]
-fn where_nobody_looks_it_prints_one_picture() {
+fn without_a_terminal_it_prints_one_picture() {
     let service = contended();
     let shown = service.good(&["top"]);
     let lines: Vec<&str> = shown.lines().collect();

@@ -338,8 +338,8 @@ fn a_transfer_says_who_leads() {
         ["Server 2 leads.\n", "Server 3 leads.\n"].contains(&&*said),
         "{said}"
     );
-    let nobody = service.run(&["member", "transfer", "9"]);
-    assert_fails(&nobody, 2, &["expected the id of a member"]);
+    let refused = service.run(&["member", "transfer", "9"]);
+    assert_fails(&refused, 2, &["expected the id of a member"]);
     assert!(service.server.stop());
 }
 

@@ -107,8 +107,8 @@ fn each_zone_has_locks_of_its_own() {
         "Released.\n"
     );
     assert!(service.good(&["show", "job"]).contains("bob"));
-    let nobody = service.run(&["acquire", "job", "--zone", "nobody"]);
-    assert_fails(&nobody, 2, &["unknown-zone"]);
+    let refused = service.run(&["acquire", "job", "--zone", "missing"]);
+    assert_fails(&refused, 2, &["unknown-zone"]);
 }
 
 #[test]

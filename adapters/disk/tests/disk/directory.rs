@@ -69,7 +69,7 @@ fn a_directory_in_use_is_named() {
 }
 
 #[test]
-fn somebody_elses_directory_is_left_alone() {
+fn another_servers_directory_is_left_alone() {
     let dir = TempDir::new().unwrap();
     drop(fresh(dir.path()));
     let before = fs::read(dir.path().join("superblock")).unwrap();
@@ -229,7 +229,7 @@ fn what_was_never_finished_is_thrown_away() {
 
 /// A process that opened it before the end of that sync would miss a failure.
 #[test]
-fn nobody_opens_a_directory_whose_last_group_is_being_synced() {
+fn no_server_opens_a_directory_whose_last_group_is_being_synced() {
     let dir = TempDir::new().unwrap();
     let mut disk = fresh(dir.path());
     disk.append(RecordNo::new(1), &accepted(1, 10)).unwrap();

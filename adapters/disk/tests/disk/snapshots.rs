@@ -309,7 +309,7 @@ fn the_superblock_changes_once_at_a_time() {
 /// A chunk that becomes damaged is found when it is read. Then no chunk of its snapshot is
 /// returned.
 #[test]
-fn a_snapshot_that_rotted_is_given_to_nobody() {
+fn a_snapshot_that_rotted_is_given_to_no_peer() {
     let dir = TempDir::new().unwrap();
     let (_disk, mut keeper) = written(dir.path(), 10);
     keep(&mut keeper, 5);
@@ -341,7 +341,7 @@ fn a_snapshot_that_is_to_be_kept_stays_behind_the_two_newest() {
         keep_with(&mut keeper, slot, &[id(3)]);
     }
     assert_eq!(keeper.load(id(3), 1).unwrap().unwrap(), chunks(3)[1]);
-    assert_eq!(keeper.load(id(4), 0).unwrap(), None, "nobody asked for it");
+    assert_eq!(keeper.load(id(4), 0).unwrap(), None, "no peer asked for it");
     assert_eq!(names(dir.path(), "snap").len(), 3);
     keep(&mut keeper, 8);
     assert_eq!(

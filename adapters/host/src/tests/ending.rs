@@ -68,7 +68,7 @@ fn a_failed_sync_stops_the_server() {
         let message = end.expect_err("it must not go on").to_string();
         assert!(message.contains("the log can't be synced"), "{message}");
         assert!(message.contains("the disk is gone"), "{message}");
-        assert_eq!(rig.events.count("reply 1"), 0, "nobody heard of it");
+        assert_eq!(rig.events.count("reply 1"), 0, "no client heard of it");
         assert!(conn.request(2, request()).is_err());
     });
 }

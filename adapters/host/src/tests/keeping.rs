@@ -344,7 +344,7 @@ fn a_disk_that_fails_under_a_snapshot_stops_the_server() {
 /// Before the same process opens the disk again for another role, it checks for failures. By then
 /// no job may be under way, since its failure would be missed.
 #[test]
-fn a_disk_is_closed_when_nobody_makes_a_snapshot_there_any_more() {
+fn a_disk_is_closed_when_no_thread_makes_a_snapshot_there_any_more() {
     test(async {
         let rig = Rig::start();
         rig.wants(vec![chunk(0)]).await;

@@ -482,7 +482,7 @@ fn store_on(page: Arc<Mutex<Page>>) -> StorePeers {
 }
 
 #[test]
-fn nobody_is_let_in_who_is_not_remembered_first() {
+fn no_peer_is_let_in_that_is_not_remembered_first() {
     test(async {
         let (listener_1, address_1) = listen().await;
         let (listener_2, address_2) = listen().await;
@@ -504,7 +504,7 @@ fn nobody_is_let_in_who_is_not_remembered_first() {
 
 /// The removal of another member is not a reason to write.
 #[test]
-fn a_full_disk_keeps_out_nobody_that_is_known() {
+fn a_full_disk_keeps_out_no_peer_that_is_known() {
     test(async {
         let (mut listeners, mut addresses) = (Vec::new(), Vec::new());
         for _ in 0..4 {

@@ -227,7 +227,7 @@ fn the_node_hears_that_a_client_went_away() {
                 clock::sleep(Duration::from_millis(1)).await;
             }
         });
-        assert!(seen.await.is_some(), "nobody told it");
+        assert!(seen.await.is_some(), "the node was not told");
         assert_eq!(gone().len(), 1, "the answered one is not gone");
     });
 }

@@ -32,7 +32,7 @@ fn changed(shared: &Shared, change: &Change) -> Result<Shared, ChangeConflict> {
     match shared.apply(at, ClusterTime::from_nanos(at.get()), "ann", now, change) {
         Ok(next) => Ok(next),
         Err(Refused::Unfit(why)) => Err(why),
-        Err(Refused::Moved { .. }) => panic!("nobody else changes anything"),
+        Err(Refused::Moved { .. }) => panic!("no other operator changes anything"),
     }
 }
 
@@ -59,7 +59,7 @@ fn voters(shared: &Shared) -> Vec<u64> {
 fn a_newcomer_learns_before_it_counts() {
     let shared = changed(&cluster(1), &add(2, Role::Voter)).unwrap();
     assert_eq!(voters(&shared), [1]);
-    assert_eq!(turned(&shared, &[]), None, "nobody is ready");
+    assert_eq!(turned(&shared, &[]), None, "no newcomer is ready");
     let grown = turned(&shared, &[2]).unwrap();
     assert_eq!(voters(&grown), [1, 2]);
     assert_eq!(grown.epoch(), Epoch::new(2));
@@ -260,7 +260,7 @@ fn an_invitation_is_used_once_and_in_time() {
     assert_eq!(changed(&revoked, &join(2)), Err(ChangeConflict::NotInvited));
     let asked = changed(&changed(&cluster(1), &invite(true)).unwrap(), &join(2)).unwrap();
     assert!(!asked.member(node(2)).unwrap().is_in());
-    assert_eq!(turned(&asked, &[2]), None, "nobody approved");
+    assert_eq!(turned(&asked, &[2]), None, "no operator approved");
     let approved = changed(&asked, &Change::Approve { node: node(2) }).unwrap();
     assert_eq!(voters(&turned(&approved, &[2]).unwrap()), [1, 2]);
     let again = changed(&approved, &Change::Approve { node: node(2) });
@@ -292,7 +292,7 @@ fn there_are_only_so_many_invitations() {
 }
 
 #[test]
-fn a_stop_sign_is_no_change_that_anybody_asks_for() {
+fn a_stop_sign_is_no_change_that_an_operator_asks_for() {
     let next = Change::Epoch(cluster(1).membership());
     assert_eq!(changed(&cluster(1), &next), Err(ChangeConflict::Malformed));
     assert!(next.check().is_err());
@@ -368,8 +368,8 @@ proptest! {
             ).is_ok());
             prop_assert_eq!(Shared::parse(&shared.encode()), Ok(shared.clone()));
         }
-        let everybody: Vec<u64> = (1..100).collect();
-        while let Some(next) = turned(&shared, &everybody) {
+        let all: Vec<u64> = (1..100).collect();
+        while let Some(next) = turned(&shared, &all) {
             shared = next;
         }
         prop_assert!(shared.members().iter().all(|member| member.next.is_none()), "{:?}", shared);

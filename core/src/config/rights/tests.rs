@@ -119,7 +119,7 @@ fn a_star_stands_for_the_rest_of_a_name() {
     let web = rights.reach("cert:web/7", Verb::Lock, zone);
     assert!(web.has(b"a") && !web.has(b"ab") && !web.has_all());
     assert!(rights.reach("cert:web", Verb::Lock, zone).is_empty());
-    assert!(rights.reach("anybody", Verb::Read, None).has_all());
+    assert!(rights.reach("any-user", Verb::Read, None).has_all());
 }
 
 #[test]
@@ -161,8 +161,8 @@ fn who_asks_is_known_by_what_was_proved() {
     assert_eq!(user(of("k2"), before), Err(Unauthenticated::UnknownKey));
     assert_eq!(user(Principal::Local, before), Ok(User::Local));
     assert_eq!(user(Principal::Root, before), Ok(User::Named("root")));
-    let nobody = user(Principal::Anonymous, before);
-    assert_eq!(nobody, Err(Unauthenticated::Nothing));
+    let anonymous = user(Principal::Anonymous, before);
+    assert_eq!(anonymous, Err(Unauthenticated::Nothing));
     for (days, seconds, said) in [
         (3, 0, "3 days"),
         (1, 0, "1 day"),

@@ -39,7 +39,7 @@ fn entry(slot: u64, bytes: usize) -> Entry {
 
 fn candidate_of(servers: &[Replica; 2]) -> usize {
     let stands = |server: &Replica| matches!(server.role, Role::Preparing(_));
-    servers.iter().position(stands).expect("somebody stands")
+    servers.iter().position(stands).expect("a server stands")
 }
 
 fn server(number: u64, frames: Frames) -> Replica {
@@ -196,7 +196,7 @@ impl World {
     /// Runs until a server leads, and returns that time in ms.
     fn leads_at(&mut self) -> u64 {
         while !self.servers.iter().any(Replica::leads) {
-            assert!(self.now < 20_000, "nobody leads, {} parts", self.parts);
+            assert!(self.now < 20_000, "no server leads, {} parts", self.parts);
             self.step();
         }
         self.now

@@ -56,7 +56,7 @@ fn the_leaders_own_wrong_clock_is_named() {
 }
 
 #[test]
-fn of_two_clocks_nobody_can_tell_which_is_wrong() {
+fn of_two_clocks_no_server_can_tell_which_is_wrong() {
     assert_eq!(watched(right, &[&|ms| ms * 3]), []);
 }
 

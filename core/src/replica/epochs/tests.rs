@@ -294,7 +294,7 @@ fn the_next_epoch_goes_on_from_the_stamp_of_the_stop_sign() {
 }
 
 #[test]
-fn who_starts_again_followed_nobody_of_an_earlier_epoch() {
+fn a_server_that_starts_again_followed_no_leader_of_an_earlier_epoch() {
     let mut replica = boot(Recovered {
         promised: Ballot::opening(Epoch::new(2)),
         membership: Some(next()),

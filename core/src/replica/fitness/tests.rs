@@ -18,7 +18,7 @@ fn fit(disk_ms: u32) -> Fitness {
 fn a_disk_is_slow_only_beside_a_much_faster_one() {
     assert!(fit(100).is_slow_beside(fit(1)));
     assert!(!fit(100).is_slow_beside(fit(50)), "both are slow");
-    assert!(!fit(20).is_slow_beside(fit(1)), "nobody would notice");
+    assert!(!fit(20).is_slow_beside(fit(1)), "no client would notice");
     assert!(!fit(1).is_slow_beside(fit(100)));
 }
 

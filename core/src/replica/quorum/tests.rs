@@ -154,7 +154,7 @@ fn nothing_is_proposed_at_or_below_what_any_promiser_decided() {
 }
 
 #[test]
-fn agreed_time_begins_where_anybody_heard_it_last() {
+fn agreed_time_begins_where_a_voter_heard_it_last() {
     let chosen = closed(vec![
         (1, whole(0, vec![report(1, 1, "a")])),
         (2, whole(0, vec![])),

@@ -145,7 +145,7 @@ fn a_source_that_has_only_a_newer_one_begins_anew() {
 }
 
 #[test]
-fn nobody_who_has_it_ends_the_try() {
+fn the_try_ends_when_no_peer_has_it() {
     let mut learner = replica(1, 7);
     hear(&mut learner, 1, 2, offer(ID, 6));
     let mut out = Vec::new();
@@ -175,7 +175,7 @@ fn only_those_that_are_heard_are_asked() {
 /// The source is gone, and the other server has only an older snapshot. With the log after it, that
 /// is better than nothing.
 #[test]
-fn an_older_one_is_taken_when_nobody_who_is_there_has_it() {
+fn an_older_one_is_taken_when_no_peer_that_is_there_has_it() {
     let mut learner = replica(1, 7);
     hear(&mut learner, 1, 2, offer(ID, 6));
     answers(&mut learner, 450, 3);

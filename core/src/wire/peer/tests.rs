@@ -216,7 +216,7 @@ fn a_length_of_four_gigabytes_is_refused_at_its_fourth_byte() {
 
 /// There is no number after the last one, so a server that tried to count on would stop.
 #[test]
-fn a_number_that_nobody_counts_to_is_refused() {
+fn a_number_that_no_server_counts_to_is_refused() {
     let prepare = |round| Message::Prepare {
         ballot: ballot(round),
         from: None,

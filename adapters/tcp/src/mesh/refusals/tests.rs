@@ -31,7 +31,7 @@ fn removed(node: u64) -> HelloRefusal {
 }
 
 #[test]
-fn one_voter_that_lies_removes_nobody_and_those_that_never_voted_even_less() {
+fn one_voter_that_lies_removes_no_member_and_those_that_never_voted_even_less() {
     assert!(refused(&[1], removed(3)).verdict(&config(3, 3)).is_none());
     assert!(
         refused(&[1, 2], removed(5))
@@ -61,7 +61,7 @@ fn a_server_that_no_quorum_would_have_knows_that_it_is_removed() {
 /// Another server is at the member's address. If all members have moved, this server must keep
 /// running to learn their new addresses.
 #[test]
-fn a_wrong_address_stops_nobody() {
+fn a_wrong_address_stops_no_server() {
     let (expected, found) = (NodeId::new(3), NodeId::new(1));
     let elsewhere = HelloRefusal::NotMe { expected, found };
     let (expected, found) = (ClusterId([1; 16]), ClusterId([2; 16]));

@@ -126,8 +126,8 @@ fn founder() -> BootstrapMessage {
 fn a_cluster_that_stands_lets_only_those_found_it_that_it_began_with() {
     let node = NodeId::new(2);
     let mut door = handshake(1);
-    let nobody = HelloRefusal::Stands { node };
-    assert_eq!(door.answer_founder(&founder()), Err(nobody));
+    let stands = HelloRefusal::Stands { node };
+    assert_eq!(door.answer_founder(&founder()), Err(stands));
     let (expected, found) = (Incarnation::new(102), Incarnation::new(103));
     door.remember(node, expected, Boot::new(0));
     let answer = door.answer_founder(&founder()).unwrap();
