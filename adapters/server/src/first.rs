@@ -19,7 +19,7 @@ use tenure_disk::{DirectoryLock, Disk, DiskOptions, Owner};
 use tenure_rt::net::{Dialer, Listener};
 use tenure_rt::select;
 use tenure_rt::sync::watch;
-use tenure_tcp::{Memory as _, native};
+use tenure_tcp::native;
 
 /// Where peers and clients connect while a server founds a cluster.
 pub(crate) struct BootstrapListeners<'l> {

@@ -22,7 +22,7 @@ use tenure_core::wal::writer::{AppendError, WriteGroup, Writer};
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum DiskDone {
     /// The sync of a group.
-    WriteGroup,
+    Group,
     /// The sync of one copy of the superblock.
     Copy,
     /// A snapshot chunk was written.
