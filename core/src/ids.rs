@@ -92,6 +92,8 @@ ids! {
     /// A waiting claim, named by the slot of the command that made it and the command's place in
     /// that slot. It is never reused, in any zone.
     TicketId(u64),
+    /// An item of a work queue, named like a ticket by the command that pushed it.
+    ItemId(u64),
     /// The version of the data on a lock. It grows with each write, also after all data was
     /// removed. Zero means that there is no data.
     Version(u64),

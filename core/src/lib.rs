@@ -56,6 +56,7 @@ pub mod ids;
 pub mod limits;
 pub mod machine;
 pub mod node;
+mod pairs;
 pub mod query;
 pub mod replica;
 pub mod rng;

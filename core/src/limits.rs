@@ -273,6 +273,36 @@ pub const SELECTOR_TERMS_MAX: usize = 64;
 pub const SELECTOR_DEPTH_MAX: usize = 16;
 /// Pairs by which a list is sorted.
 pub const ORDER_NAMES_MAX: usize = 8;
+/// Bytes of the name of a limit, an override or a work queue.
+pub const LIMIT_NAME_BYTES_MAX: usize = 64;
+/// Canonical bytes of the pairs of a limit's group, of a claim for limits, or of a channel. A claim
+/// may hold a copy of them for each of its limits.
+pub const PAIRS_BYTES_MAX: usize = 1 << 10;
+/// Limits and overrides of one zone.
+pub const LIMITS_MAX: usize = 64 << 10;
+/// Limits and overrides that apply to one claim.
+pub const CLAIM_LIMITS_MAX: usize = 64;
+/// Bytes of an item's data.
+pub const ITEM_BYTES_MAX: usize = 16 << 10;
+/// Items of one work queue, including failed ones. A worker's search may pass all of them.
+pub const QUEUE_ITEMS_MAX: usize = 100_000;
+/// Bytes of the items of one work queue.
+pub const QUEUE_BYTES_MAX: usize = 128 << 20;
+/// Bytes of the items of one zone.
+pub const ZONE_ITEM_BYTES_MAX: usize = 256 << 20;
+/// Different combinations of queue, selector, order and tolerated taints with which the workers of
+/// one zone wait. Each push checks those of its queue.
+pub const SELECTORS_MAX: usize = 256;
+/// The longest delay of an item, a year.
+pub const ITEM_DELAY_MS_MAX: u64 = 365 * 24 * 3_600_000;
+/// The attempts of an item whose client names no number.
+pub const ATTEMPTS_DEFAULT: u32 = 10;
+/// The pause after the first failed attempt of an item. Each later one is twice as long.
+pub const RETRY_FIRST: Duration = Duration::from_secs(1);
+/// The longest pause between two attempts of an item.
+pub const RETRY_MAX: Duration = Duration::from_secs(5 * 60);
+/// How long an item is kept after its last attempt failed.
+pub const FAILED_KEPT: Duration = Duration::from_secs(7 * 24 * 3600);
 /// Holders shown in a refusal.
 pub const BLOCKERS_SHOWN_MAX: usize = 3;
 /// Holders that are searched for those to show, since some may be expired and not yet removed.
@@ -302,6 +332,7 @@ const _: () = {
         KEY_BYTES_MAX + VALUE_BYTES_MAX + 2 * TAGS_BYTES_MAX + PRINCIPAL_BYTES_MAX
             < COMMAND_BYTES_MAX
     );
+    assert!(ITEM_BYTES_MAX + PAIRS_BYTES_MAX + PRINCIPAL_BYTES_MAX < COMMAND_BYTES_MAX);
     assert!(PENDING_MAX < COMMAND_ID_WINDOW);
     // A request can take effect only while its key is remembered.
     assert!(REQUEST_PATIENCE.as_nanos() < Duration::from_millis(DEDUPE_MS).as_nanos());

@@ -20,6 +20,7 @@
 //! | `schema`, `command`, `answer`, `codec`, `key`, `parts`, `tags` | commands, their answers, and their bytes in the log |
 //! | `operate`, `dedup`, `plan`, `dry_run` | what a command does, once |
 //! | `hold`, `wait_queue`, `session`, `metadata`, and one file for each further feature | the rules of locks |
+//! | `limit`, `work_queue`, `indirect`, `selector` | limits and work queues, whose locks the server finds |
 //! | `expiry`, `settle`, `budget` | what ends by time, in bounded pieces |
 //! | `state`, `store` | the records, and the parts that own their tables |
 //! | `view`, `session_list`, `history` | what queries read |
@@ -42,8 +43,9 @@ use index::Hasher;
 use level::Level;
 use snapshot::Schedule;
 use state::{Grace, Lock, Work, Zone};
-use store::{Grants, Locks, Metadata, Queues, Requests, Sessions, Tickets, Users};
+use store::{Grants, Items, Locks, Metadata, Queues, Requests, Rules, Sessions, Tickets, Users};
 use table::Ref;
+use work_queue::Workers;
 
 pub mod answer;
 mod any;
@@ -68,8 +70,10 @@ mod history;
 mod hold;
 mod holder_counts;
 mod index;
+mod indirect;
 pub mod key;
 pub mod level;
+pub mod limit;
 mod list;
 mod lookup;
 mod loss;
@@ -87,6 +91,7 @@ mod reenter;
 mod revoke;
 mod rights;
 pub(crate) mod schema;
+pub mod selector;
 mod session;
 mod session_list;
 mod settle;
@@ -103,6 +108,7 @@ mod verdict;
 mod view;
 mod wait_for;
 mod wait_queue;
+pub mod work_queue;
 
 pub use audit::Violation;
 pub use contended::Contended;
@@ -145,6 +151,16 @@ pub struct Limits {
     pub taken: usize,
     /// Waits that a search for a deadlock follows.
     pub deadlock_visits: usize,
+    /// Limits and overrides of one zone.
+    pub rules: usize,
+    /// Items of one work queue.
+    pub queue_items: usize,
+    /// Bytes of the items of one work queue.
+    pub queue_bytes: usize,
+    /// Bytes of the items of one zone.
+    pub item_bytes: usize,
+    /// Different requests with which the workers of one zone wait.
+    pub selectors: usize,
     /// Zones of the cluster.
     pub zones: usize,
     /// Events that a server remembers. Only this limit may differ between servers.
@@ -171,6 +187,11 @@ impl Default for Limits {
             entries: limits::ENTRIES_MAX,
             taken: limits::TAKEN_MAX,
             deadlock_visits: limits::DEADLOCK_VISITS_MAX,
+            rules: limits::LIMITS_MAX,
+            queue_items: limits::QUEUE_ITEMS_MAX,
+            queue_bytes: limits::QUEUE_BYTES_MAX,
+            item_bytes: limits::ZONE_ITEM_BYTES_MAX,
+            selectors: limits::SELECTORS_MAX,
             zones: limits::ZONES_MAX,
             history: limits::HISTORY_MAX,
             snapshot_bytes: limits::SNAPSHOT_BYTES,
@@ -240,6 +261,9 @@ pub struct Machine {
     requests: Requests,
     metadata: Metadata,
     users: Users,
+    rules: Rules,
+    items: Items,
+    workers: Workers,
 
     /// The level that each server reported to know, with the start in which it did, since the
     /// latest leader began. This is not part of the agreed state.
@@ -368,6 +392,8 @@ impl Machine {
             requests: Requests::new(hasher),
             metadata: Metadata::new(hasher),
             users: Users::new(hasher),
+            rules: Rules::new(hasher),
+            items: Items::new(hasher),
             ..Self::default()
         }
     }

@@ -3,8 +3,11 @@
 use crate::config::Reach;
 use crate::ids::{Fence, ZoneId};
 use crate::limits::PAGE_MAX;
-use crate::machine::key::Key;
+use crate::machine::key::{Key, is_reserved};
+pub use crate::machine::limit::{Group, LimitView};
+pub use crate::machine::selector::{Selector, SelectorError};
 use crate::machine::tags::Tags;
+pub use crate::machine::work_queue::{ChannelOrder, ItemState, ItemView, QueueView};
 pub use crate::machine::{
     BlockedView, BlockerView, CardView, Claim, DryRun, EventId, EventPage, HolderView, LockView,
     PlaceView, SessionView, Transition, Verdict, WaiterView, WaitingView, What,
@@ -17,16 +20,16 @@ use bytes::Bytes;
 use core::cmp::Ordering;
 pub use event_query::{EventQuery, Scope, event_page};
 pub use order::Order;
-pub use selector::{Selector, SelectorError};
 pub use session_query::{
     SessionContents, SessionPage, SessionQuery, TicketPage, TicketQuery, belongings, sessions,
     waiting,
 };
+pub use work::{ItemQuery, LimitQuery, Paging, RowPage, items, limits, queues};
 
 mod event_query;
 mod order;
-mod selector;
 mod session_query;
+mod work;
 
 /// The size of its texts after which a page ends.
 const PAGE_BYTES: usize = 512 * 1024;
@@ -157,9 +160,13 @@ fn first_of<'a>(
     first.into_sorted_vec()
 }
 
-/// Whether a key begins with `prefix`, and the selector matches it if there is one.
+/// Whether a key begins with `prefix`, and the selector matches it if there is one. A key with
+/// reserved pairs needs a selector that names such a pair: clients of the first release could not
+/// read a list with it.
 fn is_selected(key: &[u8], prefix: &[u8], selector: Option<&Selector>) -> bool {
-    key.starts_with(prefix) && selector.is_none_or(|selector| selector.matches(key))
+    key.starts_with(prefix)
+        && selector.is_none_or(|selector| selector.matches(key))
+        && (!is_reserved(key) || selector.is_some_and(Selector::names_reserved))
 }
 
 /// The size of a lock's texts, with its holders and waiters.

@@ -12,6 +12,7 @@ const ROOMS: &[&str] = &[
     "limits",
     "rng",
     "hash",
+    "pairs",
     "values",
     "token",
     "config",

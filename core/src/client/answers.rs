@@ -321,6 +321,9 @@ const fn proves_quorum(word: &ServerMessage) -> bool {
         ServerMessage::Lock(at, _)
         | ServerMessage::Verdict(at, _)
         | ServerMessage::Locks(at, _)
+        | ServerMessage::Limits(at, _)
+        | ServerMessage::Items(at, _)
+        | ServerMessage::Queues(at, _)
         | ServerMessage::Position(at, _)
         | ServerMessage::Explained(at, _) => !at.is_stale,
         ServerMessage::Hello { .. }

@@ -7,8 +7,8 @@ use super::{
 };
 use crate::ids::{RequestId, TicketId};
 use crate::limits::{
-    HOLDER_BYTES_MAX, KEY_BYTES_MAX, LOCK_DELAY_MS_MAX, PRIORITY_MAX, REASON_BYTES_MAX,
-    VALUE_BYTES_MAX,
+    HOLDER_BYTES_MAX, ITEM_BYTES_MAX, KEY_BYTES_MAX, LOCK_DELAY_MS_MAX, PRIORITY_MAX,
+    REASON_BYTES_MAX, VALUE_BYTES_MAX,
 };
 use crate::machine::command::{Acquire, Force, Kill};
 use crate::machine::parts::Parts;
@@ -68,15 +68,15 @@ impl Client {
         let is_full = self.calls.len() >= CALLS_MAX;
         match want {
             Want::CloseSession => false,
-            Want::Release { fence }
-            | Want::Ask(Ask::Release {
-                proof: Proof { fence, .. },
-                ..
-            }) => !self.holds.contains_key(fence) && is_full,
+            Want::Release { fence } => !self.holds.contains_key(fence) && is_full,
+            Want::Ask(ask) => {
+                let proof = ask.gives_back();
+                is_full && proof.is_none_or(|proof| !self.holds.contains_key(&proof.fence))
+            }
             Want::Acquire { .. } => {
                 is_full || self.holds.len() >= HOLDS_MAX || self.pending.len() >= PENDING_MAX
             }
-            Want::Convert { .. } | Want::Ask(_) => is_full,
+            Want::Convert { .. } => is_full,
         }
     }
 
@@ -116,7 +116,7 @@ impl Client {
         if let Ask::Release { proof, all: false } = ask {
             terms.counts = self.counts(proof.fence);
             self.let_go(proof.fence);
-        } else if let Ask::Release { proof, all: true } = ask {
+        } else if let Some(proof) = ask.gives_back() {
             self.holds.remove(&proof.fence);
         } else if let Ask::Transfer { proof, .. } = ask {
             terms.aside = self.put_aside(proof.fence).map(Box::new);
@@ -503,6 +503,9 @@ fn out_of_bounds(want: &Want) -> Option<&'static str> {
         && write.value.as_ref().map_or(0, Bytes::len) > VALUE_BYTES_MAX
     {
         return Some("the value is longer than 4 KiB");
+    }
+    if matches!(ask, Ask::Push { data, .. } if data.len() > ITEM_BYTES_MAX) {
+        return Some("the item is longer than 16 KiB");
     }
     if let Ask::Force(Force { cause, .. }) | Ask::Kill(Kill { cause, .. }) = ask {
         if cause.reason.len() > REASON_BYTES_MAX {

@@ -99,7 +99,7 @@ impl PendingRequest {
     /// Whether it releases something. The client repeats it until a server answers, even without a
     /// caller.
     pub(super) const fn gives_back(&self) -> bool {
-        matches!(self.ask, Ask::Release { .. } | Ask::CloseSession { .. })
+        self.ask.gives_back().is_some() || matches!(self.ask, Ask::CloseSession { .. })
     }
 
     /// Whether it may have changed something, or may still do so.

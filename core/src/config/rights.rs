@@ -7,6 +7,7 @@
 use super::ChangeConflict;
 use crate::ids::ZoneId;
 use crate::limits::{API_KEYS_MAX, LOCK_PATTERN_BYTES_MAX, PRINCIPAL_BYTES_MAX, RULES_MAX};
+use crate::pairs::RawPair;
 use crate::time::ClusterTime;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -124,24 +125,36 @@ pub enum Locks {
     Under(Vec<u8>),
     /// The lock with these canonical bytes.
     One(Vec<u8>),
+    /// The locks that have all pairs in these canonical bytes, and any others.
+    With(Vec<u8>),
 }
 
 impl Locks {
-    fn has(&self, lock: &[u8]) -> bool {
+    pub(crate) fn has(&self, lock: &[u8]) -> bool {
         match self {
             Self::All => true,
             Self::Under(beginning) => lock.starts_with(beginning),
             Self::One(one) => lock == one,
+            Self::With(pairs) => RawPair::all(pairs).all(|pair| pair.is_in(lock)),
+        }
+    }
+
+    /// Whether the pattern has a pair with this name.
+    fn names(&self, name: &[u8]) -> bool {
+        match self {
+            Self::All | Self::Under(_) => false,
+            Self::One(pairs) | Self::With(pairs) => RawPair::named(pairs, name).is_some(),
         }
     }
 
     fn check(&self) -> Result<(), &'static str> {
         match self {
             Self::All => Ok(()),
-            Self::Under(bytes) | Self::One(bytes) if bytes.len() <= LOCK_PATTERN_BYTES_MAX => {
-                Ok(())
+            Self::Under(bytes) | Self::One(bytes) | Self::With(bytes) => {
+                let is_short = bytes.len() <= LOCK_PATTERN_BYTES_MAX;
+                let what = "the locks of a right can have at most 255 bytes";
+                is_short.then_some(()).ok_or(what)
             }
-            Self::Under(_) | Self::One(_) => Err("the locks of a right can have at most 255 bytes"),
         }
     }
 }

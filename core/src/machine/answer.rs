@@ -3,15 +3,17 @@
 use super::UserFull;
 use super::command::{Cause, CommandId, Life, Mode};
 use super::key::{Doubt, Key};
+use super::limit::LimitFull;
 use super::parts::Parts;
 use super::schema::schema;
 use super::tags::Tags;
 use crate::config::ChangeConflict;
 use crate::config::ConfigVersion;
-use crate::ids::{Fence, SessionId, TicketId, Version, ZoneId};
+use crate::ids::{Fence, ItemId, SessionId, TicketId, Version, ZoneId};
 use crate::limits::TTL_MS_SHORT;
 use crate::time::ClusterTime;
 use alloc::boxed::Box;
+use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -306,6 +308,36 @@ pub enum Refusal {
     /// The search for a deadlock reached its limit, because too many claims hold and wait.
     #[error("too many hold and wait to say that this is no deadlock")]
     SearchLimit,
+    /// A limit has no room for the claim, and the claim does not wait, or asks for more than the maximum.
+    #[error("{limit}")]
+    Limited {
+        /// The limit.
+        limit: Box<LimitFull>,
+        /// The holders of its permits, a few at most.
+        by: Vec<Blocker>,
+    },
+    /// There is no limit or override with this name.
+    #[error("there is no such limit")]
+    NoSuchLimit,
+    /// Another limit, or another override of the same limit, has this group.
+    #[error("the limit {by} has this group")]
+    GroupInUse {
+        /// The name of that limit or override.
+        by: String,
+    },
+    /// The limit exists with another group, or no claim can have the pairs of an override together
+    /// with those of its limit.
+    #[error("the limit has another group: remove it first, or choose pairs that fit its group")]
+    OtherGroup,
+    /// No channel that the worker accepts was ready in time.
+    #[error("no item is ready")]
+    NoItem,
+    /// The queue has no such item, or the grant has none.
+    #[error("there is no such item")]
+    NoSuchItem,
+    /// A worker has the item, so it can be neither retried nor dropped.
+    #[error("a worker has the item")]
+    ItemTaken,
     /// The shared configuration changed since the client read it.
     #[error("the configuration has changed: it is at change {now}")]
     ConfigMoved {
@@ -334,6 +366,7 @@ impl Refusal {
         | Self::NotCovered { by }
         | Self::UpgradeDeadlock { by }
         | Self::FenceChanged { by }
+        | Self::Limited { by, .. }
         | Self::Deadlock { by }) = self
         else {
             return Vec::new();
@@ -361,10 +394,22 @@ pub enum Table {
     Taken,
     /// Bytes of data written on locks.
     Cards,
+    /// Limits and overrides.
+    Rules,
+    /// Limits and overrides that apply to one claim.
+    Applying,
+    /// Items of one work queue.
+    QueueItems,
+    /// Bytes of the items of one work queue.
+    QueueBytes,
+    /// Bytes of the items of all work queues.
+    ItemBytes,
+    /// Different requests with which workers wait.
+    Selectors,
 }
 
 impl Table {
-    pub(super) const ALL: [Self; 8] = [
+    pub(super) const ALL: [Self; 14] = [
         Self::Locks,
         Self::Tickets,
         Self::Sessions,
@@ -373,6 +418,12 @@ impl Table {
         Self::Entries,
         Self::Taken,
         Self::Cards,
+        Self::Rules,
+        Self::Applying,
+        Self::QueueItems,
+        Self::QueueBytes,
+        Self::ItemBytes,
+        Self::Selectors,
     ];
 
     /// The table's number in snapshots and digests.
@@ -386,6 +437,12 @@ impl Table {
             Self::Entries => 6,
             Self::Taken => 7,
             Self::Cards => 8,
+            Self::Rules => 9,
+            Self::Applying => 10,
+            Self::QueueItems => 11,
+            Self::QueueBytes => 12,
+            Self::ItemBytes => 13,
+            Self::Selectors => 14,
         }
     }
 }
@@ -401,6 +458,12 @@ impl core::fmt::Display for Table {
             Self::Entries => "entries of one grant",
             Self::Taken => "grants taken from one session",
             Self::Cards => "bytes written on its locks",
+            Self::Rules => "limits",
+            Self::Applying => "limits that apply to these pairs",
+            Self::QueueItems => "items in this queue",
+            Self::QueueBytes => "bytes in this queue",
+            Self::ItemBytes => "bytes in its queues",
+            Self::Selectors => "different selectors of waiting workers",
         })
     }
 }

@@ -139,7 +139,7 @@ impl Machine {
             let found = self.locks.named(zone, part.key.as_bytes());
             let is_open = found.is_none_or(|lock| self.check_sharing(lock, part.mode).is_ok());
             if is_open && self.exceeded(zone, 1, false).is_none() {
-                let lock = found.unwrap_or_else(|| self.locks.insert(zone, part.key.as_bytes()));
+                let lock = self.lock_for(zone, found, &part);
                 entries.push(self.stand(at, Wanted::new(lock, part.mode), None));
             }
         }

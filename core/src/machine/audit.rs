@@ -8,6 +8,7 @@ use crate::ids::{Fence, Version};
 use crate::time::ClusterTime;
 
 mod claims;
+mod indirect;
 mod made;
 mod users;
 
@@ -43,6 +44,8 @@ impl Machine {
         self.audit_requests()?;
         self.audit_cards()?;
         self.audit_users()?;
+        self.audit_items()?;
+        self.audit_managed_locks()?;
         self.audit_work()
     }
 

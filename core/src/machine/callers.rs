@@ -250,7 +250,7 @@ impl Machine {
         };
         let mut visits = self.limits.deadlock_visits;
         let judged = self.refuse_circle(newcomer, &mut visits);
-        let is_circle = matches!(judged, Err(Refusal::Deadlock { .. })) && !ticket.wants_any();
+        let is_circle = matches!(judged, Err(Refusal::Deadlock { .. })) && !ticket.has_choice();
         self.spend_visits(visits);
         if is_circle {
             // Also behind claims with the same time.
@@ -471,7 +471,7 @@ impl Machine {
     /// Moves a claim to the position that it has in this state, and marks its locks for
     /// [`Self::wake`].
     fn move_to(&mut self, at: Ref<Ticket>, state: Presence) {
-        let now = self.stamp;
+        let (now, was_offered) = (self.stamp, self.tickets.at(at).offered);
         self.rejoin_queue(at, |ticket| {
             ticket.offered = false;
             if let Some(callers) = &mut ticket.callers {
@@ -482,5 +482,8 @@ impl Machine {
                 };
             }
         });
+        if was_offered {
+            self.forget_offered_locks(at);
+        }
     }
 }

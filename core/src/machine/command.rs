@@ -1,12 +1,17 @@
 //! Commands: changes of the replicated state, as the log carries them.
 
-use super::key::Key;
+use super::indirect::check_unmanaged;
+use super::key::{Key, is_reserved};
 use super::level::Level;
+use super::limit::{Group, check_limit, check_limit_name};
 use super::parts::Parts;
 use super::schema::schema;
 use super::tags::Tags;
+use super::work_queue::{check_push, check_queue};
 use crate::config::Change;
-use crate::ids::{Boot, ChangeId, Fence, NodeId, RequestSeq, SessionId, TicketId, Version, ZoneId};
+use crate::ids::{
+    Boot, ChangeId, Fence, ItemId, NodeId, RequestSeq, SessionId, TicketId, Version, ZoneId,
+};
 use crate::limits::{
     FIXED_MS_MAX, GRACE_MS_MIN, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX, LOCK_DELAY_MS_MAX,
     PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX, TTL_MS_MAX, TTL_MS_MIN,
@@ -271,18 +276,37 @@ impl Operation {
     pub const fn is_new_work(&self) -> bool {
         matches!(
             self,
-            Self::Acquire(_) | Self::Convert(_) | Self::OpenSession { .. }
+            Self::Acquire(_) | Self::Convert(_) | Self::OpenSession { .. } | Self::Push { .. }
         )
     }
 
     /// The level from which all servers know the command.
-    pub(crate) const fn since(&self) -> Level {
+    pub(crate) fn since(&self) -> Level {
+        if self.has_reserved_pairs() {
+            return Level::IN_TIME;
+        }
         schema!(since [match self] {
             Self::Configure(configure) if configure.change.is_of_rights() => Level::IN_TIME,
             Self::CallerLeft { .. } | Self::Unheard(_) => Level::IN_TIME,
             Self::Acquire(_) | Self::Convert(_) | Self::Write(_) | Self::Force(_) | Self::Kill(_)
             | Self::Configure(_) | Self::Confirm { .. } | Self::Detach { .. } => Level::FIRST,
         })
+    }
+
+    /// Whether a command of the first level names a lock that servers of the first release cannot read.
+    /// A command with a proof cannot, since no such lock was granted.
+    fn has_reserved_pairs(&self) -> bool {
+        if let Self::Acquire(Acquire { parts, .. }) | Self::Convert(Convert { parts, .. }) = self {
+            parts.iter().any(|part| is_reserved(part.key.as_bytes()))
+        } else if let Self::Write(Write { key, .. })
+        | Self::Force(Force { key, .. })
+        | Self::Resize { key, .. }
+        | Self::Pass { key, .. } = self
+        {
+            is_reserved(key.as_bytes())
+        } else {
+            false
+        }
     }
 
     fn check(&self, client: Client) -> Result<(), &'static str> {
@@ -330,6 +354,7 @@ impl Acquire {
             return Err("the priority must be from 0 to 9");
         }
         self.parts.iter().try_for_each(|part| part.mode.check())?;
+        self.check_indirect()?;
         let mut modes = self.parts.iter().map(|part| part.mode);
         let by_permits = modes.any(|mode| matches!(mode, Mode::Permits { .. }));
         if self.reentrant && by_permits {
@@ -356,7 +381,8 @@ impl Acquire {
 impl Convert {
     fn check(&self) -> Result<(), &'static str> {
         check_wait(self.wait_ms)?;
-        self.parts.iter().try_for_each(|part| part.mode.check())
+        let mut parts = self.parts.iter();
+        parts.try_for_each(|it| it.mode.check().and(check_unmanaged(&it.key, it.mode)))
     }
 }
 

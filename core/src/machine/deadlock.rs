@@ -231,7 +231,7 @@ impl Machine {
         search: &mut Search<'_>,
     ) -> Result<(), Refusal> {
         let ticket = self.tickets.at(at);
-        if ticket.offered || ticket.wants_any() || !self.is_ticket_alive(ticket) {
+        if ticket.offered || ticket.has_choice() || !self.is_ticket_alive(ticket) {
             return Ok(());
         }
         for ((at, _), wanted) in self.queues.entries_of(ticket).zip(self.wanted_by(ticket)) {

@@ -80,6 +80,9 @@ impl Machine {
         }
         let ticket = Origin::after(self.applied).ticket();
         let queue_key = QueueKey::of_claim(self.stamp, acquire.priority, ticket);
+        if acquire.parts.indirect().is_some() {
+            return self.foresee_indirect((command, acquire), queue_key);
+        }
         let name = self.holder_to_keep(command, acquire, session);
         let claim = ClaimToDecide {
             zone,
@@ -149,7 +152,7 @@ impl Machine {
     }
 
     /// The position that a claim would get in its queues.
-    fn position_of(&self, queue_key: QueueKey, wanted: &[Wanted], any: bool) -> u64 {
+    pub(super) fn position_of(&self, queue_key: QueueKey, wanted: &[Wanted], any: bool) -> u64 {
         let before = wanted.iter().map(|wanted| {
             let last = self.last_before(queue_key, *wanted);
             last.map_or(0, |at| u64::from(self.queues.rank(at)) + 1)

@@ -4,6 +4,7 @@ use super::Machine;
 use super::answer::Event;
 use super::state::{Ending, Grant, Request, Session, Ticket, Work};
 use super::table::Ref;
+use super::work_queue::Item;
 use crate::time::ClusterTime;
 use alloc::vec::Vec;
 
@@ -14,6 +15,7 @@ pub(super) enum Due {
     Lease(Ref<Grant>),
     Ticket(Ref<Ticket>),
     Answer(Ref<Request>),
+    Item(Ref<Item>),
 }
 
 impl Machine {
@@ -57,6 +59,10 @@ impl Machine {
                     self.spend(1);
                     self.requests.forget(request);
                 }
+                Due::Item(item) => {
+                    self.spend(1);
+                    self.item_due(item);
+                }
             }
             self.wake(false, events);
         }
@@ -76,7 +82,9 @@ impl Machine {
         let ticket = ticket.map(|at| (self.tickets.at(at).deadline, Due::Ticket(at)));
         let answer = self.requests.next_due();
         let answer = answer.map(|at| (self.requests.at(at).forget_at, Due::Answer(at)));
-        let all = [session, lease, ticket, answer];
+        let item = self.items.next_due();
+        let item = item.map(|at| (self.items.at(at).until, Due::Item(at)));
+        let all = [session, lease, ticket, answer, item];
         // For equal times `min_by_key` returns the first.
         all.into_iter().flatten().min_by_key(|(due_at, _)| *due_at)
     }

@@ -7,7 +7,7 @@
 
 use super::Machine;
 use super::command::{Cause, Command, Mode, Write};
-use super::key::Key;
+use super::key::{Key, is_counter};
 use super::state::{Grant, Lock, Ticket};
 use super::table::Ref;
 use crate::ids::{Fence, SessionId, Slot, TicketId, ZoneId};
@@ -391,7 +391,10 @@ impl Machine {
             for hold in holds.filter(|hold| which(hold.lock)) {
                 let lock = machine.locks.at(hold.lock);
                 let mode = machine.locks.mode_of(lock, hold.packed_mode);
-                history.push(&event, &lock.key, mode, machine);
+                // An event for each limit would take most of a claim's time, and of the history.
+                if !is_counter(&lock.key) {
+                    history.push(&event, &lock.key, mode, machine);
+                }
             }
         });
     }
@@ -453,6 +456,9 @@ impl Machine {
                 holder: machine.waiter_name(ticket),
                 cause: None,
             };
+            if let Some(own) = ticket.asked().and_then(|asked| asked.indirect()) {
+                return history.push(&event, own.key.as_bytes(), own.mode, machine);
+            }
             let wanted = machine.wanted_by(ticket);
             for wanted in wanted.filter(|wanted| which(wanted.lock)) {
                 let lock = machine.locks.at(wanted.lock);

@@ -5,7 +5,7 @@ use super::answer::{self, Blocker, Event, Refusal};
 use super::command::{CommandId, Life, Mode};
 use super::history::What;
 use super::holder_counts::PackedMode;
-use super::key::Key;
+use super::key::{Key, is_counter};
 use super::list::RingLinks;
 use super::parts::Parts;
 use super::queue_key::QueueKey;
@@ -62,7 +62,8 @@ impl Machine {
     /// The grant with this fence, if it has this key. It may be expired.
     pub(super) fn grant_of(&self, zone: ZoneId, key: &[u8], fence: Fence) -> Option<Ref<Grant>> {
         let at = self.grant_under(zone, fence)?;
-        let mut keys = self.locks_held(self.grants.at(at));
+        let holds = self.grants.holds_of(self.grants.at(at));
+        let mut keys = holds.map(|(_, hold)| &*self.locks.at(hold.lock).key);
         keys.any(|held| held == key).then_some(at)
     }
 
@@ -133,7 +134,6 @@ impl Machine {
         };
         let inserted = self.grants.insert(grant, &mut self.sessions);
         assert!(inserted == at, "a record has the name that was foretold");
-        self.users.count(terms.options.user, wanted.len());
         for (lock, packed_mode) in wanted.iter().rev().map(|it| (it.lock, it.packed_mode)) {
             let is_its_own = terms.is_reserved && packed_mode.permits().is_some();
             assert!(
@@ -143,6 +143,11 @@ impl Machine {
             self.grants
                 .add_hold(at, (lock, packed_mode), &mut self.locks, &self.queues);
         }
+        let user = terms.options.user;
+        if user.is_some() {
+            self.users.count(user, self.locks_counted_of(at));
+        }
+        self.begin_attempt(at);
         self.note_grant(at, What::Granted, None);
         at
     }
@@ -172,10 +177,11 @@ impl Machine {
     /// Ends a grant and its conversion, and marks its locks for [`Self::wake`], which the caller
     /// must then call.
     pub(super) fn end(&mut self, at: Ref<Grant>, events: &mut Vec<Event>) {
+        self.put_back(at, false);
         self.disown(at, events);
         let user = self.grants.at(at).user;
         if user.is_some() {
-            self.users.discount(user, self.grants.keys_held(at));
+            self.users.discount(user, self.locks_counted_of(at));
         }
         let freed = |lock| self.woken.push_back(lock);
         self.grants.remove(at, &mut self.locks, freed);
@@ -202,15 +208,19 @@ impl Machine {
     /// `dead_are_free`, removing expired claims does not use up the entry's room.
     pub(super) fn wake(&mut self, dead_are_free: bool, events: &mut Vec<Event>) {
         while let Some(lock_at) = self.woken.pop_front() {
-            // Nothing is created while locks are woken. So a reference is to the same lock, or to a
-            // removed one.
+            // The lock may have been removed since. If another one has its slot, that is served
+            // without need.
             let Some(lock) = self.locks.peek(lock_at) else {
                 continue;
             };
             if let Some(queue) = lock.queue {
                 self.serve(queue, dead_are_free, events);
             }
-            self.locks.tidy_up(lock_at, &mut self.queues);
+            if self.workers.is_empty() {
+                self.locks.tidy_up(lock_at, &mut self.queues);
+            } else {
+                self.tidy_up_beside_workers(lock_at);
+            }
         }
     }
 
@@ -296,9 +306,10 @@ impl Machine {
         identifier.get(..HOLDER_BYTES_MAX).unwrap_or(identifier)
     }
 
-    /// The locks of a grant, with their modes.
+    /// The locks of a grant, with their modes, without the counters of limits.
     pub(super) fn parts_held(&self, at: Ref<Grant>) -> Parts {
         let held = self.grants.holds_of(self.grants.at(at));
+        let held = held.filter(|(_, hold)| !is_counter(&self.locks.at(hold.lock).key));
         Parts::sorted(held.map(|(_, hold)| self.locks.part(hold.lock, hold.packed_mode)))
     }
 

@@ -1,7 +1,7 @@
 //! The name of a lock: a set of typed key-value pairs, or a path, in canonical bytes.
 //!
 //! ```text
-//! key    = pair+            sorted by name; at most KEY_PAIRS_MAX pairs, KEY_BYTES_MAX bytes
+//! key    = pair+            sorted by name; at most KEY_BYTES_MAX bytes, and KEY_PAIRS_MAX pairs without `_`
 //! pair   = name 00 tag value
 //! name   = UTF-8, not empty, with each 00 written as 00 ff
 //! tag    = 01 u8  02 u16  03 u32  04 u64  05 i8  06 i16  07 i32  08 i64  09 f32  0a f64  0b string  0c bytes
@@ -18,20 +18,27 @@
 
 use crate::ids::ZoneId;
 use crate::limits::{KEY_BYTES_MAX, KEY_PAIRS_MAX, NAME_BYTES_MAX, VALUE_BYTES_MAX};
+use crate::pairs::STRING;
 use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::fmt;
 use sha2::{Digest, Sha256};
 
-pub(crate) use canonical::{RawPair, tag_of};
+pub(crate) use canonical::tag_of;
 pub use doubt::Doubt;
 pub use pattern::{locks_named, locks_text};
-pub(crate) use text::Reader;
+pub(crate) use reserved::{
+    COUNT_NAME, ITEM_NAME, SELECTOR_NAME, TAKE_NAME, TOLERATES_NAME, is_counter, is_reserved,
+    private_names, stands_alone, text_in,
+};
+pub use reserved::{KeyKind, LIMIT_NAME, LIMITS_NAME, QUEUE_NAME, check_name};
+pub(crate) use text::{Reader, pair_list, write_pairs};
 
 mod canonical;
 mod doubt;
 mod pattern;
+mod reserved;
 mod text;
 
 /// The name of a lock in canonical form. Equal keys have equal bytes, and bytes sort in the same
@@ -112,6 +119,9 @@ pub enum KeyError {
     /// The name is reserved.
     #[error("names that begin with _ are reserved")]
     Reserved,
+    /// A limit or a work queue cannot have this name or group.
+    #[error("{0}")]
+    Name(&'static str),
     /// The key is a path, but pairs are needed.
     #[error("this needs a set of pairs, such as {{env=\"prod\"}}, not a path")]
     NoPairs,
@@ -177,8 +187,10 @@ impl Key {
         if pairs.is_empty() {
             return Err(KeyError::Empty);
         }
-        if pairs.len() > KEY_PAIRS_MAX {
-            return Err(KeyError::TooManyPairs { count: pairs.len() });
+        let counted = pairs.iter().filter(|(name, _)| !name.starts_with('_'));
+        let count = counted.count();
+        if count > KEY_PAIRS_MAX {
+            return Err(KeyError::TooManyPairs { count });
         }
         let mut sorted: Vec<&(&str, Value)> = pairs.iter().collect();
         sorted.sort_by_key(|(name, _)| *name);
@@ -191,7 +203,8 @@ impl Key {
         let mut out = Vec::new();
         for (name, value) in sorted {
             let is_alone = pairs.len() == 1 && name.len() > PAIR_PREFIX.len();
-            if name.starts_with('_') && !(is_alone && name.starts_with(PAIR_PREFIX)) {
+            let is_special = stands_alone(name.as_bytes()) || *name == COUNT_NAME;
+            if is_special && !(is_alone && name.starts_with(PAIR_PREFIX)) {
                 return Err(KeyError::Reserved);
             }
             canonical::put_pair(&mut out, name, value)?;
@@ -287,7 +300,7 @@ pub(crate) fn escaped(name: &str) -> Vec<u8> {
 pub fn path_prefix(path: &str) -> Bytes {
     let mut out = Vec::with_capacity(path.len() + PATH_NAME.len() + 2);
     canonical::put_escaped(&mut out, PATH_NAME.as_bytes());
-    out.extend([0, canonical::STRING]);
+    out.extend([0, STRING]);
     canonical::put_escaped(&mut out, path.as_bytes());
     out.into()
 }

@@ -25,7 +25,7 @@ impl Level {
     /// The rules of the first release.
     pub const FIRST: Self = Self(1);
     /// Requests take effect in time or never, waiting claims know the servers of their clients, work
-    /// on one lock is bounded, and there are users with rights.
+    /// on one lock is bounded, and there are users with rights, limits and work queues.
     pub const IN_TIME: Self = Self(2);
     /// The newest level that this program knows. A new cluster begins with it.
     pub const LATEST: Self = Self::IN_TIME;

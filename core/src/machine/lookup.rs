@@ -1,6 +1,6 @@
 //! Finds the locks of a grant, a waiting claim or a session that a request names.
 
-use super::key::Key;
+use super::key::{Key, is_counter};
 use super::state::{Grant, Ticket};
 use super::{Machine, Origin};
 use crate::ids::{Fence, SessionId, TicketId, ZoneId};
@@ -69,14 +69,18 @@ impl Machine {
         }
     }
 
-    /// The keys of a grant, in canonical order.
+    /// The keys of a grant, in canonical order, without the counters of limits.
     pub(super) fn locks_held(&self, grant: &Grant) -> impl Iterator<Item = &[u8]> {
         let holds = self.grants.holds_of(grant);
-        holds.map(|(_, hold)| &*self.locks.at(hold.lock).key)
+        let keys = holds.map(|(_, hold)| &*self.locks.at(hold.lock).key);
+        keys.filter(|key| !is_counter(key))
     }
 
-    pub(super) fn locks_wanted(&self, ticket: &Ticket) -> impl Iterator<Item = &[u8]> {
-        let wanted = self.wanted_by(ticket);
-        wanted.map(|wanted| &*self.locks.at(wanted.lock).key)
+    /// The keys that a waiting claim named.
+    pub(super) fn locks_wanted<'a>(&'a self, ticket: &'a Ticket) -> impl Iterator<Item = &'a [u8]> {
+        let asked = ticket.asked().into_iter().flat_map(|parts| parts.iter());
+        let wanted = self.wanted_by(ticket).filter(|_| ticket.asked().is_none());
+        let wanted = wanted.map(|wanted| &*self.locks.at(wanted.lock).key);
+        asked.map(|part| part.key.as_bytes()).chain(wanted)
     }
 }

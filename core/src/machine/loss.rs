@@ -72,6 +72,7 @@ impl Machine {
             }
         }
         self.tell_lost(at, loss, events);
+        self.put_back(at, true);
         let grant = self.grants.at(at);
         if grant.delay_ms == 0 {
             return self.end(at, events);

@@ -7,7 +7,7 @@
 //! Taints are checked when a claim is made, not when it is served. So the operator sees at once
 //! which claims are refused, and claims that already wait stay.
 
-use super::answer::{Answer, Refusal, Table as Limited};
+use super::answer::{Answer, Event, Refusal, Table as Limited};
 use super::command::{Command, Write};
 use super::parts::Parts;
 use super::state::LockMetadata;
@@ -15,6 +15,7 @@ use super::tags::Tags;
 use super::{Machine, Origin};
 use crate::ids::{Fence, Version, ZoneId};
 use alloc::boxed::Box;
+use alloc::vec::Vec;
 use bytes::Bytes;
 
 /// The approximate size of a record without its texts.
@@ -123,6 +124,7 @@ impl Machine {
         origin: Origin,
         command: &Command,
         write: &Write,
+        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let new = self.judge_write(origin, command.zone, write)?;
         let old = self.metadata.get(new.zone, &new.key).map(|old| old.version);
@@ -131,6 +133,7 @@ impl Machine {
         if old.unwrap_or_default().max(version) > Version::default() {
             self.note_written(command, write);
         }
+        self.serve_workers_of(command.zone, &write.key, events);
         Ok(Answer::Written { version })
     }
 

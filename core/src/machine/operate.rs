@@ -12,6 +12,7 @@ use super::plan::{ClaimToDecide, Judged};
 use super::queue_key::QueueKey;
 use super::state::{Grant, GrantOptions, Lock, Outcome, Session, Ticket, TicketAction};
 use super::table::Ref;
+use super::work_queue::Push;
 use super::{Machine, Origin};
 use crate::ids::{Fence, TicketId, ZoneId};
 use alloc::borrow::Cow;
@@ -77,8 +78,21 @@ impl Machine {
             Operation::Resize { key, capacity } => self.resize(zone, key, *capacity, events),
             Operation::Force(force) => self.force(command, force, events),
             Operation::Kill(kill) => self.kill(command, kill, events),
-            Operation::Write(write) => self.write(origin, command, write),
+            Operation::Write(write) => self.write(origin, command, write, events),
             Operation::Pass { key, fence } => self.pass_gate(zone, key, *fence),
+            Operation::SetLimit { name, group, max } => {
+                self.set_limit(zone, (name, group, *max), events)
+            }
+            Operation::RemoveLimit { name } => self.remove_limit(zone, name, events),
+            push @ Operation::Push { .. } => self.push((origin, zone), Push::of(push), events),
+            Operation::Complete { key, fence } => self.report((zone, key, *fence), true, events),
+            Operation::FailAttempt { key, fence } => {
+                self.report((zone, key, *fence), false, events)
+            }
+            Operation::RetryItem { queue, item } => {
+                self.retry_item((origin, zone), (queue, *item), events)
+            }
+            Operation::DropItem { queue, item } => self.drop_item(zone, (queue, *item), events),
             Operation::Renew { .. } | Operation::KeepAlive { .. } => {
                 panic!("renewals go before the clock")
             }
@@ -125,6 +139,17 @@ impl Machine {
             Operation::Resize { key, .. } => none(self.lock_with_permits(zone, key)?),
             Operation::Write(write) => none(self.judge_write(origin, zone, write)?),
             Operation::Pass { key, fence } => none(self.judge_pass(zone, key, *fence)?),
+            Operation::SetLimit { name, group, max } => {
+                none(self.judge_limit(zone, (name, group, *max))?)
+            }
+            Operation::RemoveLimit { name } => none(self.limit_named(zone, name)?),
+            push @ Operation::Push { .. } => none(self.judge_push((origin, zone), Push::of(push))?),
+            Operation::Complete { key, fence } | Operation::FailAttempt { key, fence } => {
+                vec![self.judge_report((zone, key, *fence))?.0]
+            }
+            Operation::RetryItem { queue, item } | Operation::DropItem { queue, item } => {
+                none(self.idle_item(zone, queue, *item)?)
+            }
             Operation::Configure(change) => none(self.judge_change(origin, command, change)?),
             Operation::Confirm { .. }
             | Operation::Detach { .. }
@@ -147,6 +172,9 @@ impl Machine {
         from: RequestSource,
         events: &mut Vec<Event>,
     ) -> Result<(Answer, Option<Outcome>), Refusal> {
+        if acquire.parts.indirect().is_some() {
+            return self.acquire_indirect((origin, command, acquire), from);
+        }
         let (zone, session) = (command.zone, from.session());
         let found = self.look(zone, &acquire.parts, events);
         let delay_ms = u16::try_from(acquire.delay_ms).unwrap_or(u16::MAX);
@@ -173,15 +201,7 @@ impl Machine {
         if let Judged::One(parts) = judged {
             return self.acquire(origin, command, &acquire.of_one(parts), from, events);
         }
-        let options = GrantOptions {
-            life: acquire.life,
-            holder: (*self.holder_to_keep(command, acquire, session)).into(),
-            reentrant: acquire.reentrant,
-            delay_ms,
-            priority: acquire.priority,
-            any: acquire.any.is_some(),
-            user: self.user_for(command),
-        };
+        let options = self.options_of(command, acquire, session);
         let wanted = found.into_iter().zip(acquire.parts.iter());
         let wanted = wanted.map(|(at, part)| Wanted::new(self.lock_for(zone, at, part), part.mode));
         let wanted: Vec<Wanted> = wanted.collect();
@@ -189,21 +209,50 @@ impl Machine {
             let (ticket, action) = ((origin.ticket(), zone), TicketAction::Take(options));
             return Ok(self.enqueue(&wanted, ticket, acquire.wait_ms, action, from));
         }
-        let terms = GrantTerms {
-            zone,
-            options,
-            deadline: None,
-            session,
-            request: from.request(),
-            told: self.told(acquire.life, from, command.command_id),
-            is_reserved: false,
-        };
-        let grant = self.grant(&wanted, terms);
+        let grant = self.grant_at_once(&wanted, options, (command, from));
         let granted = self.granted(grant, acquire.parts.clone());
         if acquire.reentrant {
             wanted.iter().for_each(|it| self.let_in_next(it.lock));
         }
         Ok(granted)
+    }
+
+    /// What a claim that is not refused asks for, except its locks.
+    pub(super) fn options_of(
+        &mut self,
+        command: &Command,
+        acquire: &Acquire,
+        session: Option<Ref<Session>>,
+    ) -> GrantOptions {
+        GrantOptions {
+            life: acquire.life,
+            holder: (*self.holder_to_keep(command, acquire, session)).into(),
+            reentrant: acquire.reentrant,
+            delay_ms: u16::try_from(acquire.delay_ms).unwrap_or(u16::MAX),
+            priority: acquire.priority,
+            any: acquire.any.is_some(),
+            asked: None,
+            user: self.user_for(command),
+        }
+    }
+
+    /// Grants locks to a claim that did not wait.
+    pub(super) fn grant_at_once(
+        &mut self,
+        wanted: &[Wanted],
+        options: GrantOptions,
+        (command, from): (&Command, RequestSource),
+    ) -> Ref<Grant> {
+        let terms = GrantTerms {
+            zone: command.zone,
+            deadline: None,
+            session: from.session(),
+            request: from.request(),
+            told: self.told(options.life, from, command.command_id),
+            is_reserved: false,
+            options,
+        };
+        self.grant(wanted, terms)
     }
 
     /// The answer to a claim that gets this grant at once, and the outcome for its retries.
@@ -214,7 +263,16 @@ impl Machine {
     }
 
     /// The lock of a part. The first claim for a lock decides how it is shared.
-    fn lock_for(&mut self, zone: ZoneId, found: Option<Ref<Lock>>, part: &Part) -> Ref<Lock> {
+    pub(super) fn lock_for(
+        &mut self,
+        zone: ZoneId,
+        found: Option<Ref<Lock>>,
+        part: &Part,
+    ) -> Ref<Lock> {
+        // While locks are woken, an unused one may still know how it was shared.
+        if let Some(unused) = found.filter(|at| !self.queues.is_used(self.locks.at(*at))) {
+            self.locks.unshare(unused);
+        }
         let at = found.unwrap_or_else(|| self.locks.insert(zone, part.key.as_bytes()));
         if let Mode::Permits { capacity, .. } = part.mode
             && self.locks.capacity(self.locks.at(at)).is_none()

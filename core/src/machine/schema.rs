@@ -66,6 +66,21 @@ macro_rules! schema {
                 check: ttl_ms.map_or(Ok(()), check_ttl),
                 needs: with(Verb::Lock, [&proof.key], [Found::Grant(proof.fence)]), counted: false,
                 signs: Act::Renew(*ttl_ms);
+
+                /// Remove the item that a grant has from its queue, and release its channel.
+                Complete {}
+                /// Reports an item as done, and releases its channel.
+                native: ITEM_DONE = 0x703f, log: [34], since: IN_TIME, check: Ok(()),
+                needs: RequiredRight::Identity, counted: false,
+                signs: Act::Done;
+
+                /// End the attempt at the item that a grant has, and release its channel. The item is
+                /// retried later, unless its attempts are used up.
+                FailAttempt {}
+                /// Reports a failed attempt at an item, and releases its channel.
+                native: ITEM_FAILED = 0x7040, log: [35], since: IN_TIME, check: Ok(()),
+                needs: RequiredRight::Identity, counted: false,
+                signs: Act::Fail;
             }
 
             commands {
@@ -127,7 +142,7 @@ macro_rules! schema {
                 }
                 /// Changes how many permits a lock has.
                 native: RESIZE = 0x7033, log: [11], since: FIRST,
-                check: check_capacity(*capacity),
+                check: check_capacity(*capacity).and(check_unmanaged(key, Mode::Exclusive)),
                 needs: locks(Verb::Lock, [key]), counted: true;
 
                 /// Let a fence pass the gate of a lock, unless a higher one has passed. It is for a
@@ -141,6 +156,74 @@ macro_rules! schema {
                 /// Asks a lock's gate to let a fence pass. From then on it stops all lower ones.
                 native: PASS = 0x703a, log: [25], since: FIRST, check: Ok(()),
                 needs: locks(Verb::Lock, [key]), counted: true;
+
+                /// Add a limit or an override, or change its maximum. No holder loses permits.
+                SetLimit {
+                    /// The name of the limit, or of an override as `LIMIT/OVERRIDE`.
+                    name: String = LIMIT_NAME,
+                    /// The pairs that a claim must have. An override also has those of its limit.
+                    group: Group = GROUP,
+                    /// The most permits for each combination of values. `None` counts without a bound.
+                    max: Option<u32> = { CAPACITY unless NO_MAXIMUM },
+                }
+                /// Adds a limit or an override, or changes its maximum.
+                native: SET_LIMIT = 0x703c, log: [31], since: IN_TIME,
+                check: check_limit(name, group, *max),
+                needs: RequiredRight::Everything(Verb::Admin), counted: false;
+
+                /// Remove an override, or a limit with its overrides.
+                RemoveLimit {
+                    /// The name of the limit, or of an override as `LIMIT/OVERRIDE`.
+                    name: String = LIMIT_NAME,
+                }
+                /// Removes an override, or a limit with its overrides.
+                native: REMOVE_LIMIT = 0x703d, log: [32], since: IN_TIME,
+                check: check_limit_name(name),
+                needs: RequiredRight::Everything(Verb::Admin), counted: false;
+
+                /// Add an item to the end of a channel of a work queue.
+                Push {
+                    /// The channel, as `Key::channel` makes it.
+                    channel: Key = KEY_VALUES,
+                    /// The data, at most `ITEM_BYTES_MAX` bytes.
+                    data: Bytes = [ITEM_DATA],
+                    /// Whether to update the last item of the channel instead, if no worker has it.
+                    replace: bool = [REPLACE],
+                    /// The time until the item joins its channel, in milliseconds of agreed time.
+                    delay_ms: u64 = [DELAY_MS],
+                    /// The priority, from 0 to 9, for workers that ask for that order.
+                    priority: u8 = [PRIORITY],
+                    /// The most attempts. With 0 the item is retried without end.
+                    attempts: u32 = { ATTEMPTS_MAX or ATTEMPTS_DEFAULT },
+                    /// Whether the item is retried after the others of its channel, instead of before.
+                    retries_last: bool = [RETRY_LAST],
+                }
+                /// Adds an item to a channel of a work queue.
+                native: PUSH = 0x703e, log: [33], since: IN_TIME,
+                check: check_push(channel, data, *delay_ms, *priority),
+                needs: locks(Verb::Lock, [channel]), counted: true;
+
+                /// Let an item that no worker has wait for one at once, with all of its attempts.
+                RetryItem {
+                    /// The queue, as the key of its channel without pairs.
+                    queue: Key = KEY_VALUES,
+                    /// The item.
+                    item: ItemId = ITEM,
+                }
+                /// Gives an item its attempts again, and ends its delay.
+                native: RETRY_ITEM = 0x7041, log: [36], since: IN_TIME, check: check_queue(queue),
+                needs: locks(Verb::Force, [queue]), counted: false;
+
+                /// Remove an item that no worker has.
+                DropItem {
+                    /// The queue, as the key of its channel without pairs.
+                    queue: Key = KEY_VALUES,
+                    /// The item.
+                    item: ItemId = ITEM,
+                }
+                /// Removes an item that no worker has.
+                native: DROP_ITEM = 0x7042, log: [37], since: IN_TIME, check: check_queue(queue),
+                needs: locks(Verb::Force, [queue]), counted: false;
             }
 
             // A retry gets a copy of these.
@@ -205,6 +288,60 @@ macro_rules! schema {
                     gate: Fence = { GATE or Fence::default() },
                 }
                 native: PASS, kept: 20;
+
+                /// The limit or override has its maximum.
+                LimitSet {
+                    /// Whether it did not exist before.
+                    is_new: bool = [CREATED],
+                }
+                native: SET_LIMIT, kept: 21;
+
+                /// The limit or override was removed.
+                LimitRemoved {
+                    /// The number of overrides that were removed with it.
+                    overrides: u64 = [OVERRIDES],
+                }
+                native: REMOVE_LIMIT, kept: 22;
+
+                /// The item is in its channel.
+                Pushed {
+                    /// The item.
+                    item: ItemId = ITEM,
+                    /// Whether an item that was there got the data, instead of a new one.
+                    replaced: bool = [REPLACE],
+                }
+                native: PUSH, kept: 23;
+
+                /// The item was removed as done, and its channel was released.
+                Completed {
+                    /// The item.
+                    item: ItemId = ITEM,
+                }
+                native: ITEM_DONE, kept: 24;
+
+                /// The attempt at an item ended, and its channel was released.
+                AttemptFailed {
+                    /// The item.
+                    item: ItemId = ITEM,
+                    /// The time until the next attempt, in milliseconds. It is 0 if a push has replaced
+                    /// the item, and `None` if its attempts are used up.
+                    retry_ms: Option<u64> = DELAY_MS,
+                }
+                native: ITEM_FAILED, kept: 25;
+
+                /// The item waits for a worker, with all of its attempts.
+                ItemRetried {
+                    /// The item.
+                    item: ItemId = ITEM,
+                }
+                native: RETRY_ITEM, kept: 26;
+
+                /// The item was removed.
+                ItemDropped {
+                    /// The item.
+                    item: ItemId = ITEM,
+                }
+                native: DROP_ITEM, kept: 27;
             }
         }
     };

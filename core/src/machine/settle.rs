@@ -13,7 +13,7 @@ use super::answer::{Event, Refusal};
 use super::budget::WorkBudget;
 use super::command::{Acquire, Command, Convert, Force, Operation};
 use super::dry_run::DryRun;
-use super::key::Key;
+use super::key::{Key, KeyKind};
 use super::level::Level;
 use super::state::{Grant, Lock, Ticket};
 use super::table::Ref;
@@ -27,13 +27,16 @@ use alloc::vec::Vec;
 const LIVING_PASSED_MAX: usize = 64;
 
 impl Operation {
-    /// Whether the command may have to wait, which requires a search for a deadlock.
-    const fn may_wait(&self) -> bool {
+    /// Whether the command may need a long search: for a deadlock because it waits, for a channel, or
+    /// for the claims that a change of limits concerns.
+    fn may_search(&self) -> bool {
         matches!(
             self,
             Self::Acquire(Acquire { wait_ms: 1.., .. })
                 | Self::Convert(Convert { wait_ms: 1.., .. })
-        )
+                | Self::SetLimit { .. }
+                | Self::RemoveLimit { .. }
+        ) || matches!(self, Self::Acquire(acquire) if acquire.parts.is_for_item())
     }
 
     /// The locks whose holders and waiting claims decide the command.
@@ -62,13 +65,16 @@ impl Machine {
         if self.level < Level::IN_TIME {
             return Ok(());
         }
-        if !self.budget.may_search() && command.operation.may_wait() {
+        if !self.budget.may_search() && command.operation.may_search() {
             return Err(Refusal::Outdated);
         }
         if !self.is_behind() {
             return Ok(());
         }
-        let keys = command.operation.judged_by();
+        let mut keys = command.operation.judged_by();
+        let limited = keys.iter().find(|key| key.kind() == KeyKind::Limited);
+        let counters = limited.and_then(|key| self.counters(command.zone, key.as_bytes(), 1).ok());
+        keys.extend(counters.iter().flatten().map(|counter| &counter.key));
         for key in &keys {
             if let Some(lock) = self.locks.named(command.zone, key.as_bytes())
                 && self.is_behind()
@@ -199,6 +205,7 @@ const fn may_be_free(forecast: &DryRun) -> bool {
         DryRun::Fail(refusal) => matches!(
             refusal,
             Refusal::Held { .. }
+                | Refusal::Limited { .. }
                 | Refusal::HasCapacity { .. }
                 | Refusal::NoPermits
                 | Refusal::SearchLimit

@@ -10,7 +10,8 @@
 //! ```text
 //! content = version u16 · numbers · shared configuration · zones · applied commands · work
 //!           · holder counts · locks · queues · sessions · requests · users · grants · holds
-//!           · tickets · queue entries · data on locks    little endian; cut into chunks at any byte
+//!           · tickets · queue entries · data on locks · limits · items · cursors
+//!                                           little endian; cut into chunks at any byte
 //! zones, applied commands, work = count u32 · records
 //! table   = groups u32 · group*             one for each 64 slots, up to the last with a record
 //! group   = mask u64 · records              bit n: slot n of the group has a record
@@ -36,6 +37,7 @@ use sections::{Section, TABLES};
 mod answers;
 mod form;
 mod head;
+mod indirect;
 pub(super) mod kept;
 mod rebuild;
 mod records;
@@ -136,7 +138,7 @@ impl Machine {
             self.form == Form::Full,
             "only a server with the whole state writes a snapshot"
         );
-        let version = head::version_of(self.level);
+        let version = head::version_of(self);
         let mut out = Vec::new();
         head::put_all(&mut Writer(&mut out), self);
         let tables = TABLES.iter().filter(|table| table.since <= version);
@@ -158,7 +160,9 @@ impl Machine {
         let mut out = Vec::new();
         let mut to = Writer(&mut out);
         head::put_all(&mut to, self);
-        TABLES.iter().for_each(|table| (table.put)(self, &mut to));
+        let version = head::version_of(self).max(head::VERSION_WITH_USERS);
+        let tables = TABLES.iter().filter(|table| table.since <= version);
+        tables.for_each(|table| (table.put)(self, &mut to));
         hash64(&out)
     }
 

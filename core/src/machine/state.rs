@@ -12,6 +12,7 @@ use super::connections::SessionConnections;
 use super::holder_counts::{Conversions, HolderCounts, PackedMode};
 use super::list::RingLinks;
 use super::order::TreeLinks;
+use super::parts::Parts;
 use super::table::Ref;
 use crate::ids::{Fence, RequestId, RequestSeq, SessionId, TicketId, Version, ZoneId};
 use crate::limits::GRACE;
@@ -185,6 +186,8 @@ pub(super) struct GrantOptions {
     pub(super) priority: u8,
     /// One of its locks is enough. After one was chosen, it no longer waits for the others.
     pub(super) any: bool,
+    /// The locks that an indirect claim named. Its queue entries are for those that the server found.
+    pub(super) asked: Option<Box<Parts>>,
     pub(super) user: Option<Ref<User>>,
 }
 
@@ -198,6 +201,7 @@ impl GrantOptions {
             delay_ms: 0,
             priority: 0,
             any: false,
+            asked: None,
             user: None,
         }
     }
@@ -496,6 +500,16 @@ impl Ticket {
     /// Whether one of its locks is enough.
     pub(super) fn wants_any(&self) -> bool {
         self.options().is_some_and(|options| options.any)
+    }
+
+    /// The locks that the claim named, if it is an indirect one.
+    pub(super) fn asked(&self) -> Option<&Parts> {
+        self.options()?.asked.as_deref()
+    }
+
+    /// Whether the claim may come to wait for other locks than its present ones.
+    pub(super) fn has_choice(&self) -> bool {
+        self.wants_any() || self.asked().is_some()
     }
 
     /// The next ticket in the ring of its session.

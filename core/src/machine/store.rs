@@ -11,6 +11,8 @@
 //! | [`Requests`] | the outcomes of requests with keys | |
 //! | [`Metadata`] | the data on locks | |
 //! | [`Users`] | users that hold locks or wait for them | the number of their locks |
+//! | [`Rules`] | limits and their overrides | the trie of their groups |
+//! | [`Items`] | the items of work queues, and the cursors of round robins | channels, queues, and the order of ready channels |
 //!
 //! Each part dereferences to its main table, for reading only.
 
@@ -41,20 +43,24 @@ macro_rules! tables {
 }
 
 mod grants;
+mod items;
 mod locks;
 mod metadata;
 mod per_zone;
 mod queues;
 mod requests;
+mod rules;
 mod sessions;
 mod tickets;
 mod users;
 
 pub(super) use grants::Grants;
+pub(super) use items::{Channel, Cursor, Items, WorkQueue};
 pub(super) use locks::Locks;
 pub(super) use metadata::Metadata;
 pub(super) use queues::Queues;
 pub(super) use requests::Requests;
+pub(super) use rules::Rules;
 pub(super) use sessions::Sessions;
 pub(super) use tickets::Tickets;
 pub(super) use users::Users;

@@ -1,7 +1,8 @@
 //! Typed pairs that describe a lock but are not part of its name.
 
-use super::key::{Key, KeyError, RawPair, Value};
+use super::key::{Key, KeyError, Value};
 use crate::limits::TAGS_BYTES_MAX;
+use crate::pairs::RawPair;
 use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -50,7 +51,7 @@ impl Tags {
             return Err(KeyError::TooLong { len: bytes.len() });
         }
         Key::check(bytes)?;
-        if bytes.starts_with(b"_") {
+        if RawPair::all(bytes).any(|pair| pair.name.starts_with(b"_")) {
             return Err(KeyError::Reserved);
         }
         Ok(())
@@ -93,10 +94,7 @@ impl Tags {
 
     /// Whether the set contains each of these taints (canonical bytes) with the same value.
     pub fn tolerate(&self, taints: &[u8]) -> bool {
-        RawPair::all(taints).all(|taint| {
-            let own = RawPair::named(&self.0, taint.name);
-            own.is_some_and(|own| (own.tag, own.value) == (taint.tag, taint.value))
-        })
+        RawPair::all(taints).all(|taint| taint.is_in(&self.0))
     }
 }
 

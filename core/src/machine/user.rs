@@ -3,7 +3,7 @@
 use super::Machine;
 use super::command::Command;
 use super::level::Level;
-use super::state::{Ticket, User};
+use super::state::{Grant, Ticket, User};
 use super::table::Ref;
 use crate::ids::{TicketId, ZoneId};
 use alloc::vec::Vec;
@@ -37,14 +37,19 @@ impl Machine {
         } else if ticket.wants_any() {
             1
         } else {
-            self.queues.entries_of(ticket).count()
+            self.locks_wanted(ticket).count()
         }
+    }
+
+    /// How many locks a grant counts for its user. The counters of limits do not count.
+    pub(super) fn locks_counted_of(&self, grant: Ref<Grant>) -> usize {
+        self.locks_held(self.grants.at(grant)).count()
     }
 
     /// The users of all grants and waiting claims, with the number of locks of each.
     pub(super) fn locks_by_user(&self) -> Vec<(Option<Ref<User>>, usize)> {
         let held = self.grants.iter();
-        let held = held.map(|(at, grant)| (grant.user, self.grants.keys_held(at)));
+        let held = held.map(|(at, grant)| (grant.user, self.locks_counted_of(at)));
         let wanted = self.tickets.iter();
         let wanted = wanted.map(|(_, ticket)| (ticket.user(), self.locks_counted(ticket)));
         let all = held.chain(wanted);

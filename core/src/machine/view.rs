@@ -3,7 +3,7 @@
 use super::answer::Blocker;
 use super::command::{CommandId, Mode};
 use super::hold::millis;
-use super::key::Key;
+use super::key::{Key, is_reserved};
 use super::metadata::CardView;
 use super::parts::Parts;
 use super::state::{Grant, Hold, Lock, LockMetadata, QueueEntry, Ticket};
@@ -192,7 +192,7 @@ impl Machine {
         lock.map_or(0, |lock| self.queue_len(lock))
     }
 
-    fn queue_len(&self, lock: &Lock) -> u32 {
+    pub(super) fn queue_len(&self, lock: &Lock) -> u32 {
         let root = self.queues.of(lock).and_then(|queue| queue.entries);
         order::count(self.queues.entries(), root)
     }
@@ -252,9 +252,11 @@ impl Machine {
         }
     }
 
-    /// The other locks that `grant` holds besides `lock`, in order.
+    /// The other locks that `grant` holds besides `lock`, in order. Clients of the first release cannot
+    /// read keys with reserved pairs, so those are only shown with another such key.
     fn others(&self, lock: &Lock, grant: &Grant) -> Vec<Key> {
         let others = self.locks_held(grant).filter(|key| **key != *lock.key);
+        let others = others.filter(|key| !is_reserved(key) || is_reserved(&lock.key));
         others.map(Key::copied).collect()
     }
 

@@ -59,8 +59,11 @@ impl Machine {
         })
     }
 
-    /// The keys and modes that a claim waits for.
+    /// The keys and modes that a waiting claim named.
     pub(super) fn parts_wanted(&self, ticket: &Ticket) -> Parts {
+        if let Some(asked) = ticket.asked() {
+            return asked.clone();
+        }
         let wanted = self.wanted_by(ticket);
         Parts::sorted(wanted.map(|wanted| self.locks.part(wanted.lock, wanted.packed_mode)))
     }
@@ -164,6 +167,9 @@ impl Machine {
         let alive = self.is_ticket_alive(ticket);
         if alive && ticket.is_passed_over() {
             return; // and so is each claim behind it
+        }
+        if let Some(asked) = ticket.asked().filter(|_| alive).cloned() {
+            return self.serve_indirect(queue_at, (at, &asked), events);
         }
         let beyond = self.beyond(ticket);
         let again = self.again_in_front(ticket);
@@ -349,6 +355,7 @@ impl Machine {
             (true, Some(Ending::Expired) | None) => Refusal::SessionGone,
             (false, _) if !self.is_convertible(ticket) => Refusal::NotHeld,
             (false, _) if self.ends_early(ticket) => Refusal::Cancelled,
+            (false, _) if ticket.asked().is_some_and(Parts::is_for_item) => Refusal::NoItem,
             (false, _) => Refusal::WaitTimeout {
                 by: self.blockers(
                     ticket.queue_key(),

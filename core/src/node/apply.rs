@@ -8,6 +8,7 @@ use crate::entry::Entry;
 use crate::ids::{Slot, Tag, TicketId, ZoneId};
 use crate::machine::answer::{Answer, Event, Grant, Loss, Refusal};
 use crate::machine::command::{Client, CommandId, Life, Operation, Unheard};
+use crate::machine::key::KeyKind;
 use crate::machine::level::Level;
 use crate::machine::{Form, Found};
 use alloc::boxed::Box;
@@ -298,9 +299,17 @@ impl Node {
         (slot, zone): (Slot, ZoneId),
         tag: Tag,
         asked: (Client, u64),
-        answer: Answer,
+        mut answer: Answer,
     ) {
-        let (mut token, mut unheard) = (None, None);
+        let (mut token, mut unheard, mut item) = (None, None, None);
+        if let Answer::Granted(grant) = &answer
+            && grant.key().kind() == KeyKind::Channel
+        {
+            item = self.machine.item_taken(zone, grant.fence).map(Box::new);
+            if item.is_none() {
+                answer = Answer::Refused(Refusal::Over); // a later command of the entry ended it
+            }
+        }
         if let Answer::Granted(grant) = &answer {
             token = Some(self.proofs.of_grant(grant));
             unheard = self.unheard(asked, grant);
@@ -310,6 +319,7 @@ impl Node {
         let reply = Reply::Decided {
             answer,
             token,
+            item,
             slot,
             unheard,
         };

@@ -4,14 +4,16 @@ use super::Secrets;
 use crate::config::{Identity, Principal};
 use crate::entry::Entry;
 use crate::ids::{
-    Ballot, Boot, Fence, NodeId, RecordNo, SessionId, Slot, SnapshotId, Tag, TicketId, TraceId,
-    ZoneId,
+    Ballot, Boot, Fence, ItemId, NodeId, RecordNo, SessionId, Slot, SnapshotId, Tag, TicketId,
+    TraceId, ZoneId,
 };
 use crate::machine::Machine;
 use crate::machine::command::{Acquire, Client, Command, Configure, Force, Kill, Unheard, Write};
 use crate::machine::key::Key;
 use crate::machine::schema::schema;
-use crate::query::{EventQuery, Listing, SessionQuery, TicketQuery};
+use crate::query::{
+    EventQuery, Group, ItemQuery, LimitQuery, Listing, Paging, SessionQuery, TicketQuery,
+};
 pub use crate::replica::fitness::Space;
 use crate::replica::message::Message;
 use crate::token::Act;
@@ -311,6 +313,12 @@ pub enum Query {
     },
     /// A list of waiting claims.
     Waiting(TicketQuery),
+    /// A list of limits and overrides.
+    Limits(LimitQuery),
+    /// A list of the items of a work queue.
+    Items(ItemQuery),
+    /// A list of work queues.
+    Queues(Paging),
 }
 
 impl Query {
@@ -352,6 +360,18 @@ impl Ask {
     /// Releases one entry of a grant. If the grant is not re-entrant, this releases all of it.
     pub const fn release(proof: Proof) -> Self {
         Self::Release { proof, all: false }
+    }
+
+    /// The proof of the grant that the request gives back, with or without a report on its item.
+    pub const fn gives_back(&self) -> Option<&Proof> {
+        if let Self::Release { proof, .. }
+        | Self::Complete { proof }
+        | Self::FailAttempt { proof } = self
+        {
+            Some(proof)
+        } else {
+            None
+        }
     }
 
     /// Whether a server that takes no clients refuses this request. It still answers operators.
@@ -420,7 +440,7 @@ impl Ask {
     pub const fn is_new_work(&self) -> bool {
         matches!(
             self,
-            Self::Acquire(_) | Self::Convert(_) | Self::OpenSession { .. }
+            Self::Acquire(_) | Self::Convert(_) | Self::OpenSession { .. } | Self::Push { .. }
         )
     }
 

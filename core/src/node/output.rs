@@ -13,7 +13,8 @@ use crate::machine::key::Key;
 use crate::machine::snapshot::Restore;
 use crate::machine::{self, Ended, Form, Machine, Used};
 use crate::query::{
-    DryRun, EventPage, LockView, Page, PlaceView, SessionContents, SessionPage, TicketPage, Verdict,
+    DryRun, EventPage, ItemView, LimitView, LockView, Page, PlaceView, QueueView, RowPage,
+    SessionContents, SessionPage, TicketPage, Verdict,
 };
 pub use crate::replica::leader_transfer::Why;
 use crate::replica::message::Message;
@@ -359,6 +360,8 @@ pub enum Reply {
         answer: Answer,
         /// The grant's token or the session's secret, if the answer gives one.
         token: Option<Token>,
+        /// The item of a grant that holds a channel of a work queue.
+        item: Option<Box<ItemView>>,
         /// The slot of the command.
         slot: Slot,
         /// To be reported with [`Admin::Unheard`] if the client does not get this answer.
@@ -401,6 +404,33 @@ pub enum Reply {
         page: TicketPage,
         /// The slot at which this is true.
         slot: Slot,
+    },
+    /// A list of limits and overrides.
+    Limits {
+        /// One page of the list, or the refusal if the named limit does not exist or too many apply.
+        page: Result<RowPage<LimitView>, Refusal>,
+        /// The slot at which this is true.
+        slot: Slot,
+        /// The leader's agreed time when it was asked.
+        stamp: ClusterTime,
+    },
+    /// A list of the items of a work queue.
+    Items {
+        /// One page of the list.
+        page: RowPage<ItemView>,
+        /// The slot at which this is true.
+        slot: Slot,
+        /// The leader's agreed time when it was asked.
+        stamp: ClusterTime,
+    },
+    /// A list of work queues.
+    Queues {
+        /// One page of the list.
+        page: RowPage<QueueView>,
+        /// The slot at which this is true.
+        slot: Slot,
+        /// The leader's agreed time when it was asked.
+        stamp: ClusterTime,
     },
     /// The state of one lock.
     Lock {

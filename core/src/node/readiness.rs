@@ -124,9 +124,7 @@ impl NotReady {
         match self {
             Self::Alone { .. } => ask.is_new_work(),
             // A holder can release a lock here, and need not do so at another server.
-            Self::Draining | Self::Drained { .. } => {
-                ask.is_clients() && !matches!(ask, Ask::Release { .. })
-            }
+            Self::Draining | Self::Drained { .. } => ask.is_clients() && ask.gives_back().is_none(),
             Self::Behind { .. } | Self::Forked { .. } | Self::OnlyVotes => ask.is_clients(),
         }
     }

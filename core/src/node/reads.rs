@@ -2,7 +2,7 @@
 //! that slot.
 
 use super::Node;
-use super::input::Query;
+use super::input::{Query, Verify};
 use super::output::{Failure, Guessed, Reply};
 use super::rights::{leave_out, leave_out_others};
 use crate::config::{Identity, Reach};
@@ -196,21 +196,7 @@ impl Node {
                 leave_out(&mut view, sight);
                 Reply::Lock { view, slot, stamp }
             }
-            Query::Verify(verify) => {
-                let (key, fence) = (&verify.key, verify.fence);
-                if !self.proofs.is_token_right(&self.machine, zone, verify) {
-                    return Reply::Failed(Failure::BadProof);
-                }
-                let mut verdict = query::verify(&self.machine, zone, key, fence, stamp);
-                if let Some(held) = &mut verdict.held {
-                    held.others.retain(|key| sight.has(key.as_bytes()));
-                }
-                Reply::Verdict {
-                    verdict,
-                    slot,
-                    stamp,
-                }
-            }
+            Query::Verify(verify) => self.verify((zone, sight), verify, stamp),
             Query::Position { ticket } => {
                 let place = self.machine.place_view(zone, *ticket, stamp);
                 let place = place.filter(|_| !self.hides(by, *ticket));
@@ -239,6 +225,18 @@ impl Node {
                 page: query::waiting(&self.machine, zone, wanted, sight, stamp),
                 slot,
             },
+            Query::Limits(wanted) => {
+                let page = query::limits(&self.machine, zone, wanted, sight);
+                Reply::Limits { page, slot, stamp }
+            }
+            Query::Items(wanted) => {
+                let page = query::items(&self.machine, (zone, wanted), sight, stamp);
+                Reply::Items { page, slot, stamp }
+            }
+            Query::Queues(paging) => {
+                let page = query::queues(&self.machine, (zone, paging), sight, stamp);
+                Reply::Queues { page, slot, stamp }
+            }
             Query::Events(recall) => Reply::Events {
                 past: query::event_page(&self.machine, zone, recall, sight),
                 slot,
@@ -251,6 +249,27 @@ impl Node {
                     .for_each(|view| leave_out(view, sight));
                 Reply::Locks { page, slot, stamp }
             }
+        }
+    }
+
+    fn verify(
+        &self,
+        (zone, sight): (ZoneId, &Reach<'_>),
+        verify: &Verify,
+        stamp: ClusterTime,
+    ) -> Reply {
+        let (key, fence) = (&verify.key, verify.fence);
+        if !self.proofs.is_token_right(&self.machine, zone, verify) {
+            return Reply::Failed(Failure::BadProof);
+        }
+        let mut verdict = query::verify(&self.machine, zone, key, fence, stamp);
+        if let Some(held) = &mut verdict.held {
+            held.others.retain(|key| sight.has(key.as_bytes()));
+        }
+        Reply::Verdict {
+            verdict,
+            slot: self.machine.applied(),
+            stamp,
         }
     }
 

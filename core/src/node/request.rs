@@ -188,13 +188,13 @@ impl Node {
     /// The answer to a request for a zone that does not exist. A request that needs no rule gets
     /// the same answer as in an existing zone.
     fn plan_elsewhere(&self, who: &Identity, ask: &Ask) -> Result<Handling, Stop> {
-        let is_proof = matches!(
-            ask,
-            Ask::Release { .. }
-                | Ask::Resume { .. }
-                | Ask::CloseSession { .. }
-                | Ask::Read(Query::SessionContents { .. })
-        );
+        let is_proof = ask.gives_back().is_some()
+            || matches!(
+                ask,
+                Ask::Resume { .. }
+                    | Ask::CloseSession { .. }
+                    | Ask::Read(Query::SessionContents { .. })
+            );
         if *ask == Ask::Me {
             Ok(Handling::Say(self.whoami(who)))
         } else if *ask == Ask::Servers {

@@ -18,7 +18,7 @@ use crate::config::{
 use crate::ids::ZoneId;
 use crate::machine::Found;
 use crate::machine::answer::{Answer, Refusal};
-use crate::machine::key::Key;
+use crate::machine::key::{Key, private_names};
 use crate::machine::schema::schema;
 use crate::query::{DryRun, LockView, Scope};
 use alloc::boxed::Box;
@@ -114,6 +114,7 @@ fn need_of_question(query: &Query) -> RequiredRight<'_> {
         Query::Events(recall) => need_of_scope(&recall.of),
         Query::Position { ticket } => with(Verb::Read, [], [Found::Ticket(*ticket)]),
         Query::List(_) | Query::Sessions(_) | Query::Waiting(_) => locks(Verb::Read, []),
+        Query::Limits(_) | Query::Items(_) | Query::Queues(_) => locks(Verb::Read, []),
         // Proved by the secret of the session.
         Query::SessionContents { .. } => RequiredRight::Identity,
         // Made by servers for a request that has passed this check already.
@@ -308,8 +309,9 @@ impl Node {
             RequiredRight::Locks { verb, named, found } => (verb, named, found),
         };
         let reach = shared.rights().reach(decided_as(user, ask), verb, zone);
-        let mut named = named.into_iter();
-        if let Some(key) = named.find(|key| !reach.has(key.as_bytes())) {
+        let is_barred =
+            |key: &&Key| !reach.has(key.as_bytes()) || self.is_private(user, (key, &reach), ask);
+        if let Some(key) = named.into_iter().find(is_barred) {
             return no(verb, DeniedTarget::Lock(key.clone()), None);
         }
         if reach.is_empty() {
@@ -336,6 +338,15 @@ impl Node {
             DeniedTarget::OtherLock,
             self.as_if_unknown(found, ask),
         )
+    }
+
+    /// Whether a request begins something under a reserved name that is not for this user. Such names
+    /// are for admins, and for users with a rule that names them.
+    fn is_private(&self, user: &str, (key, reach): (&Key, &Reach<'_>), ask: &Ask) -> bool {
+        let rights = self.machine.shared().rights();
+        private_names(key.as_bytes()).any(|name| !reach.names(key.as_bytes(), name))
+            && ask.inner().is_counted()
+            && !rights.reach(user, Verb::Admin, None).has_all()
     }
 
     /// The right that a request of this user needs. Users may cancel their own claims without any
@@ -431,6 +442,7 @@ impl Node {
         Some(Reply::Decided {
             answer: Answer::Refused(refusal),
             token: None,
+            item: None,
             slot,
             unheard: None,
         })

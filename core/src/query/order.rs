@@ -1,10 +1,11 @@
 //! The order of a list: by keys, by the values of some pairs, by the length of the queue, or at
 //! random.
 
-use super::selector::{SelectorError, parse};
 use crate::hash::hash64_after;
 use crate::limits::{ORDER_NAMES_MAX, SELECTOR_BYTES_MAX};
-use crate::machine::key::{RawPair, Reader, escaped};
+use crate::machine::key::{Reader, escaped};
+use crate::machine::selector::{SelectorError, parse};
+use crate::pairs::RawPair;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;

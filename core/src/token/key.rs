@@ -54,6 +54,10 @@ pub enum Act<'a> {
     Transfer(TicketId),
     /// Write this on a lock as the holder of the grant.
     Write(&'a str),
+    /// Report the item of the grant as done.
+    Done,
+    /// Report that the attempt at the item of the grant failed.
+    Fail,
 }
 
 impl fmt::Display for Act<'_> {
@@ -65,6 +69,8 @@ impl fmt::Display for Act<'_> {
             Self::Renew(Some(ttl_ms)) => write!(f, "renew {ttl_ms}"),
             Self::Convert(to) => write!(f, "convert {to}"),
             Self::Transfer(to) => write!(f, "transfer {to}"),
+            Self::Done => f.write_str("done"),
+            Self::Fail => f.write_str("fail"),
             Self::Write(what) => write!(f, "write {what}"),
         }
     }

@@ -31,6 +31,7 @@ mod server_connection;
 mod session_contents;
 mod user;
 mod views;
+mod work;
 
 pub use client_connection::{
     AnswerError, ClientConnection, Explained, Heard, ReadPoint, Rejection, ServerMessage, ServerRow,

@@ -147,6 +147,18 @@ codes! {
     ZONE_CLOSED = 136 "zone-closed" retryable NotApplied,
     /// The claim was granted, and the grant has ended since.
     OVER = 137 "over" lasting Applied,
+    /// A limit has no room for the claim.
+    LIMITED = 138 "limited" retryable NotApplied,
+    /// There is no limit or override with this name.
+    NO_SUCH_LIMIT = 139 "no-such-limit" lasting NotApplied,
+    /// Another limit has this group, or this limit has another one.
+    LIMIT_CONFLICT = 140 "limit-conflict" lasting NotApplied,
+    /// No channel that the worker accepts was ready in time.
+    NO_ITEM = 141 "no-item" retryable NotApplied,
+    /// The queue has no such item, or the grant has none.
+    NO_SUCH_ITEM = 142 "no-such-item" lasting NotApplied,
+    /// A worker has the item.
+    ITEM_TAKEN = 143 "item-taken" retryable NotApplied,
     /// A value is out of bounds, found by the log.
     INVALID_COMMAND_BODY = 113 "invalid-command-body" lasting NotApplied,
 
@@ -234,6 +246,12 @@ pub const fn of_refusal(refusal: &Refusal) -> Code {
         Refusal::Deadlock { .. } => DEADLOCK,
         Refusal::SearchLimit => SEARCH_LIMIT,
         Refusal::FenceChanged { .. } => FENCE_CHANGED,
+        Refusal::Limited { .. } => LIMITED,
+        Refusal::NoSuchLimit => NO_SUCH_LIMIT,
+        Refusal::GroupInUse { .. } | Refusal::OtherGroup => LIMIT_CONFLICT,
+        Refusal::NoItem => NO_ITEM,
+        Refusal::NoSuchItem => NO_SUCH_ITEM,
+        Refusal::ItemTaken => ITEM_TAKEN,
         Refusal::ConfigMoved { .. } => CONFIG_MOVED,
         Refusal::ConfigUnfit { .. } => CONFIG_UNFIT,
         Refusal::Invalid { .. } => INVALID_COMMAND_BODY,

@@ -23,6 +23,12 @@ impl Reach<'_> {
         self.is_all || self.some.iter().any(|locks| locks.has(lock))
     }
 
+    /// Whether a rule that includes this lock names one of its pairs.
+    pub(crate) fn names(&self, lock: &[u8], pair: &[u8]) -> bool {
+        let mut rules = self.some.iter();
+        rules.any(|locks| locks.has(lock) && locks.names(pair))
+    }
+
     /// Whether it includes all locks.
     pub const fn has_all(&self) -> bool {
         self.is_all

@@ -1,7 +1,7 @@
 //! Invariants of claims: grants, waiting claims, and the locks that they share.
 
 use super::{Checked, must};
-use crate::limits::CLAIM_KEYS_MAX;
+use crate::limits::{CLAIM_KEYS_MAX, CLAIM_LIMITS_MAX};
 use crate::machine::command::{Life, Mode};
 use crate::machine::holder_counts::{Conversions, HolderCounts, PackedMode};
 use crate::machine::state::{
@@ -25,7 +25,8 @@ impl<'a> Keys<'a> {
         must(self.last < Some(key), "a claim has each key once, in order")?;
         self.last = Some(key);
         self.count += 1;
-        must(self.count <= CLAIM_KEYS_MAX, "a claim has few keys")
+        let are_few = self.count <= CLAIM_KEYS_MAX + CLAIM_LIMITS_MAX;
+        must(are_few, "a claim has few keys")
     }
 }
 
@@ -156,7 +157,8 @@ impl Machine {
                 must(lock.zone == grant.zone, "a grant holds in its own zone")?;
                 keys.take(&lock.key)?;
             }
-            must(keys.count > 0, "a claim has a key")?;
+            let has_key = self.locks_held(grant).next().is_some();
+            must(has_key, "a claim has a key")?;
             let given = self.zones.get(&grant.zone).map(|zone| zone.fence);
             must(
                 Some(grant.fence) <= given,
@@ -310,12 +312,13 @@ impl Machine {
         }
         must(keys.count > 0, "a claim has a key")?;
         self.audit_others(ticket)?;
+        self.audit_asked(ticket)?;
         let is_due = || {
             self.is_next(ticket)
                 || self.again_in_front(ticket).is_some()
                 || self.stuck_in_front(ticket).is_some()
         };
-        let is_passed = ticket.offered || ticket.is_passed_over();
+        let is_passed = ticket.offered || ticket.is_passed_over() || ticket.asked().is_some();
         let stands = self.is_ticket_alive(ticket) && !is_passed && is_due();
         let mut queues = self.queues.entries_of(ticket).map(|(_, entry)| entry.queue);
         must(

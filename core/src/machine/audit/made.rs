@@ -16,6 +16,9 @@ impl Machine {
         self.sessions.audit()?;
         self.requests.audit()?;
         self.metadata.audit()?;
+        self.rules.audit()?;
+        self.items.audit()?;
+        self.audit_indirect_waits()?;
         self.audit_rings()?;
         self.audit_queues()?;
         self.audit_user_counts()

@@ -4,10 +4,12 @@
 use super::CodecError;
 use crate::config::Change;
 use crate::ids::{
-    Boot, ChangeId, Fence, NodeId, RequestId, RequestSeq, SessionId, TicketId, Version, ZoneId,
+    Boot, ChangeId, Fence, ItemId, NodeId, RequestId, RequestSeq, SessionId, TicketId, Version,
+    ZoneId,
 };
 use crate::machine::command::{Cause, Client, CommandId, Life, Mode};
 use crate::machine::key::Key;
+use crate::machine::limit::Group;
 use crate::machine::parts::{Part, Parts};
 use crate::machine::tags::Tags;
 use crate::time::ClusterTime;
@@ -107,7 +109,7 @@ macro_rules! ids {
     };
 }
 
-ids!(Boot ChangeId Fence NodeId RequestId RequestSeq SessionId TicketId Version ZoneId);
+ids!(Boot ChangeId Fence ItemId NodeId RequestId RequestSeq SessionId TicketId Version ZoneId);
 
 /// A struct is stored as its fields, in this order.
 macro_rules! structs {
@@ -161,6 +163,16 @@ impl LogField for Key {
 
     fn take(from: &mut Source) -> Result<Self, CodecError> {
         Ok(Self::parse(LogField::take(from)?)?)
+    }
+}
+
+impl LogField for Group {
+    fn put(&self, to: &mut Vec<u8>) {
+        self.as_key().put(to);
+    }
+
+    fn take(from: &mut Source) -> Result<Self, CodecError> {
+        Key::take(from).map(Self::from_key)
     }
 }
 

@@ -1,7 +1,9 @@
 //! Writes and reads the canonical form of keys.
 
+use super::reserved::{COUNT_NAME, stands_alone};
 use super::{KeyError, PAIR_PREFIX, PATH_NAME, Value};
 use crate::limits::{KEY_BYTES_MAX, KEY_PAIRS_MAX, NAME_BYTES_MAX, VALUE_BYTES_MAX};
+use crate::pairs::{BYTES, RawPair, STRING, width};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -15,9 +17,6 @@ const I32: u8 = 7;
 const I64: u8 = 8;
 const F32: u8 = 9;
 const F64: u8 = 10;
-/// The tag of a string.
-pub(super) const STRING: u8 = 11;
-const BYTES: u8 = 12;
 
 const SIGN_32: u32 = 1 << 31;
 const SIGN_64: u64 = 1 << 63;
@@ -128,7 +127,7 @@ pub(super) fn check(bytes: &[u8]) -> Result<(), KeyError> {
     while reader.at < bytes.len() {
         let start = reader.at;
         let pair = reader.pair()?;
-        count += 1;
+        count += usize::from(!pair.name.starts_with(b"_"));
         if count > KEY_PAIRS_MAX {
             return Err(KeyError::TooManyPairs { count });
         }
@@ -136,7 +135,7 @@ pub(super) fn check(bytes: &[u8]) -> Result<(), KeyError> {
             return Err(not_canonical(start, "a name after the one before"));
         }
         before = pair.name;
-        if pair.name.starts_with(b"_") {
+        if stands_alone(pair.name) || pair.name == COUNT_NAME.as_bytes() {
             let whole = start == 0 && reader.at == bytes.len();
             let path = pair.name == PATH_NAME.as_bytes() && pair.tag == STRING;
             let of_pair = pair.name.strip_prefix(PAIR_PREFIX.as_bytes());
@@ -174,33 +173,6 @@ struct Reader<'a> {
     at: usize,
 }
 
-/// One pair in the bytes of a key. Name and value are still escaped and have no end marks. Values
-/// of one type sort in the same order as these bytes.
-pub(crate) struct RawPair<'a> {
-    pub(crate) name: &'a [u8],
-    pub(crate) tag: u8,
-    pub(crate) value: &'a [u8],
-}
-
-impl<'a> RawPair<'a> {
-    /// The pairs of a key that was checked before, ordered by name.
-    pub(crate) fn all(bytes: &'a [u8]) -> impl Iterator<Item = Self> {
-        let mut reader = Reader { bytes, at: 0 };
-        core::iter::from_fn(move || {
-            (reader.at < bytes.len()).then(|| match reader.pair() {
-                Ok(pair) => pair,
-                Err(_) => panic!("the bytes of a key were checked when it was made"),
-            })
-        })
-    }
-
-    /// The pair with this escaped name, in a key that was checked before.
-    pub(crate) fn named(bytes: &'a [u8], name: &[u8]) -> Option<Self> {
-        let mut pairs = Self::all(bytes);
-        pairs.find(|pair| pair.name == name)
-    }
-}
-
 /// The names of the types, in the order of their tags.
 const TYPES: [&str; 12] = [
     "u8", "u16", "u32", "u64", "i8", "i16", "i32", "i64", "f32", "f64", "string", "bytes",
@@ -228,14 +200,10 @@ impl<'a> Reader<'a> {
         let tag = self.fixed(1)?.first().copied().unwrap_or_default();
         let start = self.at;
         let value = match tag {
-            U8 | I8 => self.fixed(1)?,
-            U16 | I16 => self.fixed(2)?,
-            U32 | I32 => self.fixed(4)?,
-            U64 | I64 => self.fixed(8)?,
             F32 => self.float(4)?,
             F64 => self.float(8)?,
             STRING | BYTES => self.escaped(tag == STRING)?,
-            _ => return Err(not_canonical(tag_at, "the tag of a type")),
+            _ => self.fixed(width(tag).ok_or(not_canonical(tag_at, "the tag of a type"))?)?,
         };
         if unescaped_len(value) > VALUE_BYTES_MAX && matches!(tag, STRING | BYTES) {
             return Err(KeyError::ValueTooLong {
@@ -298,7 +266,7 @@ impl<'a> Reader<'a> {
 }
 
 impl RawPair<'_> {
-    fn decode(&self) -> Value {
+    pub(super) fn decode(self) -> Value {
         let number = big_endian(self.value);
         match self.tag {
             U8 => Value::U8(low(number)),

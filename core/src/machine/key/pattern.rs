@@ -1,4 +1,5 @@
-//! Parses the lock patterns of access rules: `*`, `deploy/*`, `deploy/prod`, `{env="prod"}`.
+//! Parses the lock patterns of access rules: `*`, `deploy/*`, `deploy/prod`, `{env="prod"}`,
+//! `{env="prod", *}`.
 
 use super::{Key, KeyError, path_prefix, text};
 use crate::config::Locks;
@@ -6,7 +7,7 @@ use alloc::string::{String, ToString};
 use bytes::Bytes;
 
 /// Parses a pattern. A `*` at the end stands for the rest of a path, and a single `*` for all
-/// locks. A path with another `*` must be in quotes.
+/// locks. After pairs it stands for any further pairs. A path with another `*` must be in quotes.
 ///
 /// # Errors
 ///
@@ -14,6 +15,9 @@ use bytes::Bytes;
 pub fn locks_named(text: &str) -> Result<Locks, KeyError> {
     if text == "*" {
         return Ok(Locks::All);
+    }
+    if let Some(pairs) = before_star(text) {
+        return Ok(Locks::With(Key::from_pair_list(pairs)?.as_bytes().into()));
     }
     if text.starts_with(['{', '"']) {
         return Ok(Locks::One(Key::from_text(text)?.as_bytes().into()));
@@ -29,6 +33,13 @@ pub fn locks_named(text: &str) -> Result<Locks, KeyError> {
     })
 }
 
+/// The pairs of `{PAIRS, *}`.
+fn before_star(text: &str) -> Option<&str> {
+    let inside = text.strip_prefix('{')?.trim_end().strip_suffix('}')?;
+    let pairs = inside.trim_end().strip_suffix('*')?;
+    pairs.trim_end().strip_suffix(',')
+}
+
 /// Writes the text that [`locks_named`] parses.
 pub fn locks_text(locks: &Locks) -> String {
     let key = |bytes: &[u8]| Key::parse(Bytes::copy_from_slice(bytes)).ok();
@@ -40,6 +51,10 @@ pub fn locks_text(locks: &Locks) -> String {
             // With an end mark this is the canonical form of a path.
             let path = key(&[beginning, &[0][..]].concat()).and_then(|key| key.path());
             path.unwrap_or_else(|| odd(beginning)) + "*"
+        }
+        Locks::With(pairs) => {
+            let text = key(pairs).map_or_else(|| odd(pairs), |key| key.to_string());
+            String::from(text.strip_suffix('}').unwrap_or(&text)) + ", *}"
         }
         Locks::One(one) => key(one).map_or_else(
             || odd(one),
@@ -59,11 +74,19 @@ mod tests {
 
     fn has(pattern: &str, lock: &str) -> bool {
         let bytes = Key::from_text(lock).unwrap().bytes().clone();
-        match locks_named(pattern).unwrap() {
-            Locks::All => true,
-            Locks::Under(beginning) => bytes.starts_with(&beginning),
-            Locks::One(one) => bytes == one,
-        }
+        locks_named(pattern).unwrap().has(&bytes)
+    }
+
+    #[test]
+    fn a_star_after_pairs_means_any_further_pairs() {
+        let pattern = "{_queue=\"a\", *}";
+        assert!(has(pattern, "{_queue=\"a\"}") && has(pattern, "{A=1u8, _queue=\"a\", b=1u8}"));
+        assert!(!has(pattern, "{_queue=\"ab\"}") && !has(pattern, "a"));
+        assert_eq!(
+            locks_text(&locks_named("{ _queue = \"a\" ,* }").unwrap()),
+            pattern
+        );
+        assert!(!has("{a=\", *\"}", "{a=\", *\", b=1u8}"));
     }
 
     #[test]

@@ -20,6 +20,17 @@ pub(super) fn write(key: &Key, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         };
     }
     f.write_str("{")?;
+    write_pairs(key, None, f)?;
+    f.write_str("}")
+}
+
+/// Writes the pairs of a key, without braces. Of a pair with the value `bare`, only the name is
+/// written.
+pub(crate) fn write_pairs(
+    key: &Key,
+    bare: Option<&Value>,
+    f: &mut fmt::Formatter<'_>,
+) -> fmt::Result {
     for (number, (name, value)) in key.pairs().iter().enumerate() {
         if number > 0 {
             f.write_str(", ")?;
@@ -29,10 +40,12 @@ pub(super) fn write(key: &Key, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         } else {
             quote(name, f)?;
         }
-        f.write_str("=")?;
-        write_value(value, f)?;
+        if Some(value) != bare {
+            f.write_str("=")?;
+            write_value(value, f)?;
+        }
     }
-    f.write_str("}")
+    Ok(())
 }
 
 fn write_value(value: &Value, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -91,7 +104,18 @@ pub(super) fn parse(text: &str) -> Result<Key, KeyError> {
     if !text.starts_with('{') {
         return Key::from_path(text);
     }
-    reader.take('{', "{")?;
+    Key::from_owned(&pair_list(text, None)?)
+}
+
+/// Parses pairs, with or without braces. With `bare`, a name may stand alone and has that value.
+pub(crate) fn pair_list(
+    text: &str,
+    bare: Option<&Value>,
+) -> Result<Vec<(String, Value)>, KeyError> {
+    let mut reader = Reader::new(text);
+    reader.skip("\u{feff}");
+    reader.spaces();
+    let has_braces = reader.skip("{");
     let mut pairs = Vec::new();
     loop {
         reader.spaces();
@@ -101,22 +125,23 @@ pub(super) fn parse(text: &str) -> Result<Key, KeyError> {
             reader.word(is_bare, "a name")?.into()
         };
         reader.spaces();
-        reader.take('=', "=")?;
+        let value = match bare {
+            Some(value) if !reader.rest().starts_with('=') => value.clone(),
+            Some(_) | None => {
+                reader.take('=', "=")?;
+                reader.spaces();
+                reader.value()?
+            }
+        };
+        pairs.push((name, value));
         reader.spaces();
-        pairs.push((name, reader.value()?));
-        reader.spaces();
-        if reader.rest().starts_with('}') {
+        if has_braces && reader.skip("}") || !has_braces && reader.rest().is_empty() {
             break;
         }
-        reader.take(',', ", or }")?;
+        reader.take(',', if has_braces { ", or }" } else { ", or the end" })?;
     }
-    reader.take('}', "}")?;
     reader.end()?;
-    let borrowed: Vec<(&str, Value)> = pairs
-        .iter()
-        .map(|(name, value): &(String, Value)| (name.as_str(), value.clone()))
-        .collect();
-    Key::from_pairs(&borrowed)
+    Ok(pairs)
 }
 
 /// Reads names and values from a text.

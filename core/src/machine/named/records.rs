@@ -1,24 +1,28 @@
 //! The names of the records, and when they become due.
 
 use super::NamedRecord;
-use crate::ids::{Fence, RequestId, SessionId, TicketId, ZoneId};
+use crate::ids::{Fence, ItemId, RequestId, SessionId, TicketId, ZoneId};
 use crate::machine::index::Hasher;
+use crate::machine::limit::Limit;
 use crate::machine::state::{Grant, Lock, LockMetadata, Request, Session, Ticket, User};
+use crate::machine::store::{Channel, Cursor, WorkQueue};
+use crate::machine::work_queue::Item;
 use crate::time::ClusterTime;
 
 /// Records that have a text as their name. They never become due.
 macro_rules! named_by_text {
-    ($($record:ident by $name:ident;)+) => {$(
+    ($($record:ident $it:ident by $type:ty: $name:expr;)+) => {$(
         impl NamedRecord for $record {
-            type Name = [u8];
+            type Name = $type;
             type Due = ();
 
-            fn hash(hasher: Hasher, zone: ZoneId, name: &[u8]) -> u64 {
-                hasher.hash(zone, name)
+            fn hash(hasher: Hasher, zone: ZoneId, name: &$type) -> u64 {
+                hasher.hash(zone, name.as_ref())
             }
 
-            fn name(&self) -> Option<(ZoneId, &[u8])> {
-                Some((self.zone, &self.$name))
+            fn name(&self) -> Option<(ZoneId, &$type)> {
+                let $it = self;
+                Some(($it.zone, $name))
             }
 
             fn due(&self) {}
@@ -27,9 +31,13 @@ macro_rules! named_by_text {
 }
 
 named_by_text! {
-    Lock by key;
-    LockMetadata by key;
-    User by name;
+    Lock it by [u8]: &it.key;
+    LockMetadata it by [u8]: &it.key;
+    User it by [u8]: &it.name;
+    Channel it by [u8]: it.key.as_bytes();
+    Limit it by str: &it.name;
+    WorkQueue it by str: &it.name;
+    Cursor it by str: &it.queue;
 }
 
 /// Records that have a number as their name while `found` is true, and that become `due`.
@@ -60,6 +68,7 @@ macro_rules! named_by_number {
 named_by_number! {
     Grant it by fence: Fence, found: true, due: it.deadline();
     Ticket it by id: TicketId, found: true, due: it.deadline;
+    Item it by id: ItemId, found: true, due: it.until;
     Session it by id: SessionId, found: it.ending.is_none(), due: it.deadline;
 }
 

@@ -14,9 +14,11 @@ use crate::time::ClusterTime;
 use alloc::collections::VecDeque;
 
 /// The version of the content, its first two bytes. Any change of the format gets a new version,
-/// and what a release wrote can still be read. Version 11 added the level, users, and the servers of
-/// waiting clients.
-pub(super) const VERSION: u16 = 11;
+/// and what a release wrote can still be read. Version 12 has the tables of limits and items.
+pub(super) const VERSION: u16 = 12;
+/// The version with the level, users, and the servers of waiting clients. A cluster without limits
+/// and items writes it.
+pub(super) const VERSION_WITH_USERS: u16 = 11;
 /// The version that a cluster at the first level writes, because servers of the first release must
 /// be able to read it.
 const VERSION_OF_FIRST_LEVEL: u16 = 10;
@@ -24,10 +26,12 @@ const VERSION_OF_FIRST_LEVEL: u16 = 10;
 /// mask before it.
 const MASKED: usize = 64;
 
-/// The version that a cluster at this level writes.
-pub(super) fn version_of(level: Level) -> u16 {
-    if level == Level::FIRST {
+/// The version in which a machine is written.
+pub(super) fn version_of(machine: &Machine) -> u16 {
+    if machine.level == Level::FIRST {
         VERSION_OF_FIRST_LEVEL
+    } else if machine.rules.len() + machine.items.len() == 0 {
+        VERSION_WITH_USERS
     } else {
         VERSION
     }
@@ -35,7 +39,7 @@ pub(super) fn version_of(level: Level) -> u16 {
 
 pub(super) fn put_all(to: &mut Writer<'_>, machine: &Machine) {
     let is_first = machine.level == Level::FIRST;
-    to.u16(version_of(machine.level));
+    to.u16(version_of(machine));
     to.u64(machine.applied.get());
     to.stamp(machine.stamp);
     to.u64(machine.digest);

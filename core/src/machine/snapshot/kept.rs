@@ -4,8 +4,9 @@
 //! pattern when an answer is written, and an expression when it is read.
 
 use super::form::{ReadResult, Reader, Writer};
-use super::records::{put_mode, take_mode, take_tags};
-use crate::ids::{Fence, SessionId, TicketId, Version};
+use super::indirect::FULL_NAME_BYTES_MAX;
+use super::records::{put_mode, take_key, take_mode, take_tags};
+use crate::ids::{Fence, ItemId, SessionId, TicketId, Version};
 use crate::limits::{
     BLOCKERS_SHOWN_MAX, CIRCLE_SHOWN_MAX, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX,
     PRINCIPAL_BYTES_MAX, ZONE_NAME_BYTES_MAX,
@@ -13,6 +14,8 @@ use crate::limits::{
 use crate::machine::UserFull;
 use crate::machine::answer::{Answer, Blocker, Refusal, Table};
 use crate::machine::digest::{DigestInput, unfit};
+use crate::machine::key::Key;
+use crate::machine::limit::LimitFull;
 use crate::machine::schema::schema;
 use crate::machine::tags::Tags;
 use alloc::boxed::Box;
@@ -131,7 +134,7 @@ schema! { kept [kept!] {
         } => {
             to.kind(4);
             fence.hash(to);
-            to.kind(u8::from(*already));
+            already.hash(to);
             entered.hash(to);
         }
         Self::Renewed {
@@ -197,8 +200,15 @@ kept! {
         36 FenceBehind { gate } = gate;
         37 ZoneClosed {} = ;
         40 UserFull(full) = full;
+        41 Limited { limit, by } = limit by;
+        42 NoSuchLimit {} = ;
+        43 GroupInUse { by } = by;
+        44 OtherGroup {} = ;
+        45 NoItem {} = ;
+        46 NoSuchItem {} = ;
+        47 ItemTaken {} = ;
     }
-    Refusal: "a refusal: 1 to 12, 16 to 22, 28, 29, 31 to 37, 40";
+    Refusal: "a refusal: 1 to 12, 16 to 22, 28, 29, 31 to 37, 40 to 47";
     put(to) {
         Self::ConfigMoved { .. } | Self::ConfigUnfit { .. } => panic!("{BESIDE}"),
         Self::Over => panic!("a retry whose grant has ended is answered anew each time"),
@@ -246,6 +256,7 @@ numbers! {
     u32: u32 value => value, |number| number;
     u64: u64 value => value, |number| number;
     Fence: u64 value => value.get(), Self::new;
+    ItemId: u64 value => value.get(), Self::new;
     TicketId: u64 value => value.get(), Self::new;
     Version: u64 value => value.get(), Self::new;
 }
@@ -314,7 +325,7 @@ impl SnapshotField for Table {
     }
 
     fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
-        from.one_of(&Self::ALL, Self::number, "a table, 1 to 8")
+        from.one_of(&Self::ALL, Self::number, "a table, 1 to 14")
     }
 
     fn hash(&self, to: &mut DigestInput<'_>) {
@@ -344,7 +355,58 @@ impl SnapshotField for Box<UserFull> {
     }
 }
 
-fn take_text(from: &mut Reader<'_>, len_max: usize) -> ReadResult<String> {
+impl SnapshotField for bool {
+    fn put(&self, to: &mut Writer<'_>) {
+        to.bool(*self);
+    }
+
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+        from.bool()
+    }
+
+    fn hash(&self, to: &mut DigestInput<'_>) {
+        to.kind((*self).into());
+    }
+}
+
+/// The name of a limit or an override.
+impl SnapshotField for String {
+    fn put(&self, to: &mut Writer<'_>) {
+        to.short_string(self.as_bytes());
+    }
+
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+        take_text(from, FULL_NAME_BYTES_MAX)
+    }
+
+    fn hash(&self, to: &mut DigestInput<'_>) {
+        to.bytes(self.as_bytes());
+    }
+}
+
+impl SnapshotField for Box<LimitFull> {
+    fn put(&self, to: &mut Writer<'_>) {
+        to.string(self.counter.as_bytes());
+        self.max.put(to);
+        self.used.put(to);
+    }
+
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+        Ok(Self::new(LimitFull {
+            counter: Key::copied(take_key(from)?),
+            max: SnapshotField::take(from)?,
+            used: SnapshotField::take(from)?,
+        }))
+    }
+
+    fn hash(&self, to: &mut DigestInput<'_>) {
+        to.bytes(self.counter.as_bytes());
+        self.max.hash(to);
+        self.used.hash(to);
+    }
+}
+
+pub(super) fn take_text(from: &mut Reader<'_>, len_max: usize) -> ReadResult<String> {
     let bytes = from.short_string(len_max)?;
     match core::str::from_utf8(bytes) {
         Ok(text) => Ok(text.into()),

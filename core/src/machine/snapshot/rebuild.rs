@@ -18,6 +18,9 @@ impl Machine {
         self.queues
             .rebuild(&mut self.tickets, &mut self.locks, &self.grants)?;
         self.users.rebuild(self.locks_by_user())?;
+        self.rules.rebuild()?;
+        self.items.rebuild()?;
+        self.workers = self.waiting_workers();
 
         self.rebuild_work()
     }

@@ -4,6 +4,7 @@
 //! The numbers of the kinds must never change. `tests/vectors/snapshot.txt` holds golden bytes.
 
 use super::form::{ReadResult, Reader, Writer};
+use super::indirect::{put_asked, take_asked};
 use super::users::{put_user, take_user};
 use crate::ids::{Fence, RequestId, RequestSeq, TicketId, Version, ZoneId};
 use crate::limits::{
@@ -119,7 +120,7 @@ pub(super) fn take_tags<'a>(from: &mut Reader<'a>) -> ReadResult<&'a [u8]> {
     Ok(tags)
 }
 
-fn take_key<'a>(from: &mut Reader<'a>) -> ReadResult<&'a [u8]> {
+pub(super) fn take_key<'a>(from: &mut Reader<'a>) -> ReadResult<&'a [u8]> {
     let key = from.string(KEY_BYTES_MAX)?;
     if Key::check(key).is_err() {
         let len = u64_of(key.len());
@@ -285,7 +286,7 @@ fn take_delay(from: &mut Reader<'_>) -> ReadResult<u16> {
     Ok(delay_ms)
 }
 
-fn take_priority(from: &mut Reader<'_>) -> ReadResult<u8> {
+pub(super) fn take_priority(from: &mut Reader<'_>) -> ReadResult<u8> {
     match from.u8()? {
         priority if priority <= PRIORITY_MAX => Ok(priority),
         other => from.bad(1, "a priority, 0 to 9", other.into()),
@@ -346,6 +347,7 @@ impl SnapshotRecord for Ticket {
         to.bool(options.any);
         to.name_or_none(self.converts());
         put_user(to, self.user());
+        put_asked(to, self.asked());
         // Claims of the first level have no `callers`, and keep their old format.
         let known = if self.callers.is_some() { 3 } else { 0 };
         match &self.requester {
@@ -373,6 +375,7 @@ impl SnapshotRecord for Ticket {
         let (delay_ms, priority) = (take_delay(from)?, take_priority(from)?);
         let (any, converts) = (from.bool()?, from.name_or_none()?);
         let (user, requester) = take_user(from)?;
+        let (asked, requester) = take_asked(from, requester)?;
         let options = GrantOptions {
             life,
             holder: holder.into(),
@@ -380,6 +383,7 @@ impl SnapshotRecord for Ticket {
             delay_ms,
             priority,
             any,
+            asked,
             user,
         };
         if converts.is_some() && options != GrantOptions::plain() {
@@ -416,8 +420,16 @@ fn put_callers(to: &mut Writer<'_>, callers: &Callers) {
     to.u8(callers.state.number());
     to.bool(callers.returns);
     put_command_ids(to, &callers.servers);
-    to.count(callers.others.len());
-    for part in &callers.others {
+    put_parts(to, callers.others.len(), callers.others.iter());
+}
+
+pub(super) fn put_parts<'a>(
+    to: &mut Writer<'_>,
+    count: usize,
+    parts: impl Iterator<Item = &'a Part>,
+) {
+    to.count(count);
+    for part in parts {
         put_mode(to, part.mode);
         to.string(part.key.as_bytes());
     }
@@ -436,7 +448,7 @@ fn take_callers(from: &mut Reader<'_>) -> ReadResult<Callers> {
         until,
         state,
         returns,
-        others: take_others(from)?,
+        others: take_parts(from)?,
     })
 }
 
@@ -460,7 +472,7 @@ fn take_command_ids(from: &mut Reader<'_>, most: usize) -> ReadResult<Vec<Comman
     Ok(command_ids)
 }
 
-fn take_others(from: &mut Reader<'_>) -> ReadResult<Vec<Part>> {
+pub(super) fn take_parts(from: &mut Reader<'_>) -> ReadResult<Vec<Part>> {
     let count = from.u32()?;
     let mut others: Vec<Part> = Vec::new();
     for _ in 0..count {

@@ -3,10 +3,13 @@
 use super::form::{ReadResult, Reader, Writer};
 use super::stored::Restorable;
 use crate::machine::holder_counts::HolderCounts;
+use crate::machine::limit::Limit;
 use crate::machine::state::{
     Grant, Hold, Lock, LockMetadata, QueueEntry, Request, Session, Ticket, User, WaitQueue,
 };
+use crate::machine::store::Cursor;
 use crate::machine::table::Ref;
+use crate::machine::work_queue::Item;
 use crate::machine::{Machine, u64_of};
 use alloc::vec::Vec;
 
@@ -23,6 +26,9 @@ pub(super) const TABLES: &[TableSection] = &[
     TableSection::of::<Ticket>(10),
     TableSection::of::<QueueEntry>(10),
     TableSection::of::<LockMetadata>(10),
+    TableSection::of::<Limit>(12),
+    TableSection::of::<Item>(12),
+    TableSection::of::<Cursor>(12),
 ];
 
 /// How one table is written and read.

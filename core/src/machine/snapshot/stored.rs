@@ -11,7 +11,7 @@ use crate::machine::store::Tabled;
 use crate::machine::table::Ref;
 
 /// The result of a check. The error says what was expected.
-type Expected = Result<(), &'static str>;
+pub(super) type Expected = Result<(), &'static str>;
 
 /// A record of a table: what it requires, and how it is added.
 pub(super) trait Restorable: SnapshotRecord + Tabled {
@@ -22,11 +22,11 @@ pub(super) trait Restorable: SnapshotRecord + Tabled {
     fn enlist(_: &mut Machine, _: Ref<Self>) {}
 }
 
-fn there(is_there: bool, expected: &'static str) -> Expected {
+pub(super) fn there(is_there: bool, expected: &'static str) -> Expected {
     if is_there { Ok(()) } else { Err(expected) }
 }
 
-fn has_zone(machine: &Machine, zone: ZoneId) -> Expected {
+pub(super) fn has_zone(machine: &Machine, zone: ZoneId) -> Expected {
     there(machine.zones.contains_key(&zone), "a zone that is listed")
 }
 

@@ -61,6 +61,14 @@ impl Locks {
         }
     }
 
+    /// The permits of a lock that are held or offered.
+    pub(crate) fn permits_taken(&self, at: Ref<Lock>) -> u64 {
+        match self.counts(self.table.at(at)) {
+            Some(HolderCounts::Permits { taken, .. }) => *taken,
+            Some(HolderCounts::Modes(_)) | None => 0,
+        }
+    }
+
     /// The mode of a hold or a queue entry of this lock.
     pub(crate) fn mode_of(&self, lock: &Lock, packed_mode: PackedMode) -> Mode {
         packed_mode.mode(self.capacity(lock))
@@ -117,7 +125,8 @@ impl Locks {
         counts
     }
 
-    fn unshare(&mut self, at: Ref<Lock>) {
+    /// Forgets how a lock was shared that is not shared any more.
+    pub(crate) fn unshare(&mut self, at: Ref<Lock>) {
         if let Some(counts) = self.table.at(at).counts {
             self.counts.remove(counts);
             self.table.at_mut(at).counts = None;

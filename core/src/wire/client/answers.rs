@@ -8,16 +8,18 @@ use super::registers::{RegisterError, Registers, bad_value};
 use super::server_connection::OpenRequest;
 use super::session_contents::put_belongings;
 use super::views::{put_lock, put_standing, put_verdict};
+use super::work::{put_item, put_page};
 use super::{StreamError, cut, put_execute, put_fixed, put_flag, put_int, put_text};
 use crate::config::{Config, Shared};
 use crate::ids::{Fence, NodeId, RequestId, Slot, Version};
 use crate::machine::answer::{Answer, Grant, Refusal};
 use crate::machine::schema::schema;
 use crate::node::output::Reply;
-use crate::query::{DryRun, SessionContents};
+use crate::query::{DryRun, ItemView, SessionContents};
 use crate::time::ClusterTime;
 use crate::token::Token;
 use crate::wire::codes::{self, Code};
+use alloc::boxed::Box;
 use alloc::string::ToString;
 use bytes::{BufMut, BytesMut};
 
@@ -90,12 +92,17 @@ schema! { native_answers [messages!] {
 }}
 
 /// Reads an answer that the log decided.
-pub(super) fn decided(registers: &Registers, end: u16) -> Result<ServerMessage, RegisterError> {
+pub(super) fn decided(
+    registers: &Registers,
+    end: u16,
+    item: Option<Box<ItemView>>,
+) -> Result<ServerMessage, RegisterError> {
     let answer = answer(registers, end)?;
     let token = Option::<Token>::get(registers, n::UNLOCK_TOKEN)?;
     Ok(ServerMessage::Decided {
         answer,
         token: token.or(Field::get(registers, n::SESSION_SECRET)?),
+        item,
         slot: Field::get(registers, n::LOG_INDEX)?,
     })
 }
@@ -186,51 +193,29 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config,
         Reply::Decided {
             answer,
             token,
+            item,
             slot,
             unheard: _,
-        } => put_decided(out, open.execute, (answer, *token, *slot), config),
+        } => {
+            put_item(out, item.as_deref());
+            put_decided(out, open.execute, (answer, *token, *slot), config)
+        }
+        Reply::Lock { slot, stamp, .. }
+        | Reply::Verdict { slot, stamp, .. }
+        | Reply::Locks { slot, stamp, .. }
+        | Reply::Position { slot, stamp, .. }
+        | Reply::DryRun { slot, stamp, .. }
+        | Reply::Events { slot, stamp, .. }
+        | Reply::Limits { slot, stamp, .. }
+        | Reply::Items { slot, stamp, .. }
+        | Reply::Queues { slot, stamp, .. } => {
+            let end = put_read(out, reply);
+            put_seen(out, *slot, *stamp, open.is_stale);
+            end
+        }
         Reply::Resumed => {
             open.session.put(out, n::SESSION_ID);
             n::RESUME_SESSION
-        }
-        Reply::Lock { view, slot, stamp } => {
-            put_lock(out, view);
-            put_seen(out, *slot, *stamp, open.is_stale);
-            n::QUERY
-        }
-        Reply::Verdict {
-            verdict,
-            slot,
-            stamp,
-        } => {
-            put_verdict(out, verdict);
-            put_seen(out, *slot, *stamp, open.is_stale);
-            n::VERIFY
-        }
-        Reply::Locks { page, slot, stamp } => {
-            page.locks.iter().for_each(|lock| put_lock(out, lock));
-            put_flag(out, n::MORE, page.more);
-            put_seen(out, *slot, *stamp, open.is_stale);
-            n::LIST
-        }
-        Reply::Position { place, slot, stamp } => {
-            put_standing(out, place.as_ref());
-            put_seen(out, *slot, *stamp, open.is_stale);
-            n::PLACE
-        }
-        Reply::DryRun {
-            forecast,
-            slot,
-            stamp,
-        } => {
-            put_forecast(out, forecast);
-            put_seen(out, *slot, *stamp, open.is_stale);
-            n::EXPLAIN
-        }
-        Reply::Events { past, slot, stamp } => {
-            put_past(out, past);
-            put_seen(out, *slot, *stamp, open.is_stale);
-            n::WATCH
         }
         Reply::Servers {
             nodes,
@@ -252,6 +237,64 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config,
         }
     };
     put_execute(out, end);
+}
+
+/// Writes what a query has read, and returns the command that ends the answer.
+fn put_read(out: &mut BytesMut, reply: &Reply) -> u16 {
+    match reply {
+        Reply::Lock { view, .. } => {
+            put_lock(out, view);
+            n::QUERY
+        }
+        Reply::Verdict { verdict, .. } => {
+            put_verdict(out, verdict);
+            n::VERIFY
+        }
+        Reply::Locks { page, .. } => {
+            page.locks.iter().for_each(|lock| put_lock(out, lock));
+            put_flag(out, n::MORE, page.more);
+            n::LIST
+        }
+        Reply::Position { place, .. } => {
+            put_standing(out, place.as_ref());
+            n::PLACE
+        }
+        Reply::DryRun { forecast, .. } => {
+            put_forecast(out, forecast);
+            n::EXPLAIN
+        }
+        Reply::Events { past, .. } => {
+            put_past(out, past);
+            n::WATCH
+        }
+        Reply::Limits { page: Ok(page), .. } => {
+            put_page(out, page, n::LIMIT_ROW);
+            n::LIST_LIMITS
+        }
+        Reply::Limits {
+            page: Err(refusal), ..
+        } => {
+            put_refusal(out, refusal);
+            n::REJECTED
+        }
+        Reply::Items { page, .. } => {
+            put_page(out, page, n::ITEM_ROW);
+            n::LIST_ITEMS
+        }
+        Reply::Queues { page, .. } => {
+            put_page(out, page, n::QUEUE_ROW);
+            n::LIST_QUEUES
+        }
+        Reply::Decided { .. }
+        | Reply::Resumed
+        | Reply::Servers { .. }
+        | Reply::SessionContents { .. }
+        | Reply::Me { .. }
+        | Reply::Config { .. }
+        | Reply::Sessions { .. }
+        | Reply::Waiting { .. }
+        | Reply::Failed(_) => panic!("the reply is of a query about locks"),
+    }
 }
 
 fn put_user(out: &mut BytesMut, user: &str, slot: Slot) -> u16 {
@@ -361,6 +404,11 @@ fn put_refusal<B: BufMut>(out: &mut B, refusal: &Refusal) {
     | Refusal::Deadlock { by } = refusal
     {
         put_rows(out, by, n::HOLDER_ROW);
+    } else if let Refusal::Limited { limit, by } = refusal {
+        put_rows(out, by, n::HOLDER_ROW);
+        put_text(out, n::LIMIT_NAME, limit.limit().as_bytes());
+        limit.max.put(out, n::CAPACITY);
+        limit.used.put(out, n::PERMITS_USED);
     } else if let Refusal::HasCapacity { capacity } = refusal {
         capacity.put(out, n::CAPACITY);
     } else if let Refusal::Entered { entered } = refusal {

@@ -9,6 +9,7 @@ use super::requests;
 use super::session_contents::Rows;
 use super::user::authenticated;
 use super::views::HolderRow;
+use super::work::WorkRows;
 use super::{ANSWER_BYTES_MAX, Param, StreamError, lex, put_execute, put_fixed};
 use crate::config::ConfigVersion;
 use crate::ids::{ChangeId, ClusterId, NodeId, RequestId, SessionId, Slot, TraceId};
@@ -17,11 +18,13 @@ use crate::machine::command::Client;
 use crate::machine::parts::Parts;
 use crate::node::input::{Ask, Query, Token};
 use crate::query::{
-    EventPage, LockView, Page, PlaceView, SessionContents, Transition, Verdict, WaiterView,
+    EventPage, ItemView, LimitView, LockView, Page, PlaceView, QueueView, RowPage, SessionContents,
+    Transition, Verdict, WaiterView,
 };
 use crate::time::ClusterTime;
 use crate::token::{ApiKey, PrivateKey};
 use crate::wire::codes::{self, Outcome};
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::{Buf, BytesMut};
@@ -89,6 +92,8 @@ pub enum ServerMessage {
         answer: Answer,
         /// The grant's token, or the session's secret.
         token: Option<Token>,
+        /// The item of a grant that holds a channel of a work queue.
+        item: Option<Box<ItemView>>,
         /// The slot that decided the request.
         slot: Slot,
     },
@@ -103,6 +108,12 @@ pub enum ServerMessage {
     Verdict(ReadPoint, Verdict),
     /// One page of a list of locks.
     Locks(ReadPoint, Page),
+    /// One page of a list of limits and overrides.
+    Limits(ReadPoint, RowPage<LimitView>),
+    /// One page of a list of items.
+    Items(ReadPoint, RowPage<ItemView>),
+    /// One page of a list of work queues.
+    Queues(ReadPoint, RowPage<QueueView>),
     /// The position of a waiting claim. `None` if the claim does not wait any more.
     Position(ReadPoint, Option<PlaceView>),
     /// What would become of a request.
@@ -239,6 +250,7 @@ pub struct ClientConnection {
     is_event_skipped: bool,
     servers: Vec<ServerRow>,
     had: Rows,
+    work: WorkRows,
     answer_bytes: usize,
     /// The first row that could not be decoded.
     wrong: Option<(u16, RegisterError)>,
@@ -365,6 +377,7 @@ impl ClientConnection {
         self.wrong = None;
         self.servers.clear();
         self.had = Rows::default();
+        self.work = WorkRows::default();
         self.answer_bytes = 0;
     }
 
@@ -389,6 +402,10 @@ impl ClientConnection {
                     waiting: Field::get(registers, n::WAITERS)?,
                     card: Field::get(registers, n::CARD_VERSION)?,
                 });
+            }
+            n::LIMIT_ROW | n::ITEM_ROW | n::QUEUE_ROW => {
+                let holders = self.blockers();
+                self.work.add(&self.registers, number, holders)?;
             }
             n::GRANT_ROW => self.had.add_grant(registers)?,
             n::TICKET_ROW => self.had.add_waiting(registers)?,
@@ -433,6 +450,10 @@ impl ClientConnection {
                     transitions: core::mem::take(&mut self.transitions),
                 },
             },
+            n::LIST_LIMITS | n::LIST_ITEMS | n::LIST_QUEUES => {
+                let more = registers.flag(n::MORE)?;
+                self.work.end(end, read_point(registers)?, more)
+            }
             n::BELONGINGS => self.had.end(registers)?,
             n::SERVERS => ServerMessage::Servers {
                 by: Field::get(registers, n::SERVER_ID)?,
@@ -442,7 +463,7 @@ impl ClientConnection {
             },
             n::AUTHENTICATE => authenticated(registers)?,
             n::REJECTED | n::LOCK_FAILED => ServerMessage::Rejected(self.rejection()?),
-            _ => decided(registers, end)?,
+            _ => decided(registers, end, self.work.item())?,
         })
     }
 

@@ -18,7 +18,7 @@ use super::numbers as n;
 use super::registers::{RegisterError, Registers, bad_value, missing};
 use super::{cut, put_execute, put_fixed, put_int, put_text};
 use crate::ids::{
-    ClusterId, Fence, NodeId, RequestSeq, SessionId, Slot, TicketId, Version, ZoneId,
+    ClusterId, Fence, ItemId, NodeId, RequestSeq, SessionId, Slot, TicketId, Version, ZoneId,
 };
 use crate::machine::answer::Taken;
 use crate::machine::command::{Cause, Life, Mode};
@@ -187,6 +187,7 @@ integers! {
     u32: value => value.into(), number => Self::try_from(number).unwrap_or(Self::MAX);
     u64: value => value, number => number;
     Fence: value => value.get(), number => Self::new(number);
+    ItemId: value => value.get(), number => Self::new(number);
     NodeId: value => value.get(), number => Self::new(number);
     RequestSeq: value => value.get(), number => Self::new(number);
     Slot: value => value.get(), number => Self::new(number);
@@ -304,14 +305,16 @@ impl Field for Tags {
     }
 }
 
-/// The name of a lock: a path in `LOCK_NAME`, or pairs in `KEY_VALUES`. `KEY_AFTER` has the
-/// canonical bytes of both.
+/// The name of a lock: a path in `LOCK_NAME`, or pairs in `KEY_VALUES`. `KEY_AFTER` and
+/// `LIMIT_PAIRS` have the canonical bytes of both.
 impl Field for Key {
     fn put<B: BufMut>(&self, out: &mut B, register: u16) {
         let bytes = self.as_bytes();
         let path = bytes.strip_prefix(PATH_BEFORE);
         match path.and_then(|path| path.strip_suffix(&[0])) {
-            _ if register == n::KEY_AFTER => put_text(out, register, bytes),
+            _ if matches!(register, n::KEY_AFTER | n::LIMIT_PAIRS) => {
+                put_text(out, register, bytes)
+            }
             // A zero byte in a path is escaped in the canonical bytes, so such a path is sent as
             // canonical bytes.
             Some(path) if !path.contains(&0) => put_text(out, n::LOCK_NAME, path),
@@ -320,7 +323,7 @@ impl Field for Key {
     }
 
     fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
-        if register != n::KEY_AFTER {
+        if !matches!(register, n::KEY_AFTER | n::LIMIT_PAIRS) {
             return from.key().map(Some);
         }
         let key = from.text(register).map(Self::parse).transpose();

@@ -81,6 +81,16 @@ schema! { numbers [commands!] {
     ANY = 0x0011 Register,
     /// 1: remove the lock's gate.
     NO_GATE = 0x0012 Register,
+    /// State of an item: 1 waiting, 2 delayed, 3 retrying, 4 taken, 5 failed.
+    ITEM_STATE = 0x0013 Register,
+    /// 1: a push updates the channel's last item, or did so; in the row of a limit: overrides count instead.
+    REPLACE = 0x0014 Register,
+    /// 1: the item is retried after the others of its channel.
+    RETRY_LAST = 0x0015 Register,
+    /// 1: the limit counts without a bound.
+    NO_MAXIMUM = 0x0016 Register,
+    /// 1: the limit is new.
+    CREATED = 0x0017 Register,
     /// 1: the session's client has several threads, so deadlocks are not searched.
     THREADS = 0x001f Register,
 
@@ -114,6 +124,10 @@ schema! { numbers [commands!] {
     CAPACITY = 0x2006 Register,
     /// How often the session has entered the lock.
     ENTERED = 0x2007 Register,
+    /// Most attempts of an item; 0: no end; default 10.
+    ATTEMPTS_MAX = 0x2008 Register,
+    /// Attempts of an item so far.
+    ATTEMPTS = 0x2009 Register,
 
     /// Fence of a grant.
     FENCE = 0x3001 Register,
@@ -162,6 +176,26 @@ schema! { numbers [commands!] {
     CARD_VERSION = 0x3016 Register,
     /// Highest fence that has passed the lock's gate; 0: there is no gate.
     GATE = 0x3017 Register,
+    /// Number of an item.
+    ITEM = 0x3018 Register,
+    /// Time until an item joins its channel, or is retried.
+    DELAY_MS = 0x3019 Register,
+    /// Permits of a limit that are in use.
+    PERMITS_USED = 0x301a Register,
+    /// Grants that are older than the limit, so that it does not count them.
+    UNCOUNTED = 0x301b Register,
+    /// Number of overrides that were removed with their limit.
+    OVERRIDES = 0x301c Register,
+    /// Items of a queue that wait, are delayed or will be retried.
+    DEPTH = 0x3030 Register,
+    /// Channels whose next item waits for a worker.
+    READY_CHANNELS = 0x3031 Register,
+    /// Items that workers have.
+    ITEMS_TAKEN = 0x3032 Register,
+    /// Items whose attempts are used up.
+    ITEMS_FAILED = 0x3033 Register,
+    /// Bytes that count towards a queue's bound.
+    QUEUE_BYTES = 0x3034 Register,
 
     /// Session of the request; 0: none. Stays.
     SESSION_ID = 0x4000 Register,
@@ -212,6 +246,12 @@ schema! { numbers [commands!] {
     GRANT_ROW = 0x700b Row,
     /// Ends the row of a claim that a session waits with.
     TICKET_ROW = 0x700c Row,
+    /// Ends the row of a limit, after those of its holders.
+    LIMIT_ROW = 0x700d Row,
+    /// Ends the row of an item, also before the registers of its grant.
+    ITEM_ROW = 0x700e Row,
+    /// Ends the row of a work queue.
+    QUEUE_ROW = 0x700f Row,
     /// Reads the state of a lock.
     QUERY = 0x7013 Execute,
     /// Reads events of locks, or waits for the next one.
@@ -252,6 +292,12 @@ schema! { numbers [commands!] {
     EXPLAIN = 0x7039 Execute,
     /// Lists what a session holds and waits for.
     BELONGINGS = 0x703b Execute,
+    /// Lists limits and overrides.
+    LIST_LIMITS = 0x7043 Execute,
+    /// Lists the items of a work queue.
+    LIST_ITEMS = 0x7044 Execute,
+    /// Lists work queues.
+    LIST_QUEUES = 0x7045 Execute,
 
     /// Name of the holder, for people.
     HOLDER = 0x8000 Register,
@@ -284,6 +330,10 @@ schema! { numbers [commands!] {
     CLIENT_ADDRESS = 0x900a Register,
     /// Address of a server for HTTP.
     HTTP_ADDRESS = 0x900b Register,
+    /// Name of a limit, or `LIMIT/OVERRIDE`.
+    LIMIT_NAME = 0x900c Register,
+    /// Name of a work queue.
+    QUEUE_NAME = 0x900d Register,
 
     /// Text that is written on a lock, for other clients.
     VALUE = 0xa000 Register,
@@ -312,6 +362,12 @@ schema! { numbers [commands!] {
     TOLERATES = 0xa00b Register,
     /// Condition on the labels of a lock, as text.
     LABEL_SELECTOR = 0xa00c Register,
+    /// Data of an item.
+    ITEM_DATA = 0xa00d Register,
+    /// Group of a limit, in canonical bytes; an empty byte string stands for any value.
+    GROUP = 0xa00e Register,
+    /// Only limits that apply to these pairs, in canonical bytes.
+    LIMIT_PAIRS = 0xa00f Register,
 
     /// The claim waits. Its end comes later under the same `REQUEST_ID`.
     ACCEPTED = 0xc000 Answer,

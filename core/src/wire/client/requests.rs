@@ -9,11 +9,11 @@ use super::registers::{RegisterError, Registers, bad_value, missing};
 use super::{put_execute, put_fixed, put_flag, put_int};
 use crate::config::{Principal, Shared};
 use crate::ids::{RequestId, RequestSeq, SessionId, TraceId, ZoneId};
-use crate::limits::{PAGE_MAX, TTL_MS_DEFAULT};
+use crate::limits::{ATTEMPTS_DEFAULT, PAGE_MAX, TTL_MS_DEFAULT};
 use crate::machine::command::{Client, Force, Kill};
 use crate::machine::schema::schema;
 use crate::node::input::{Ask, Convert, Query, Request, Verify};
-use crate::query::Listing;
+use crate::query::{ItemQuery, LimitQuery, Listing, Paging};
 use crate::token::PublicKey;
 use crate::wire::codes;
 use alloc::boxed::Box;
@@ -82,6 +82,17 @@ messages! {
         LIST List(Listing { prefix, selector, labels, tolerates, order, after, limit })
             = prefix:[KEY_PREFIX] selector:SELECTOR labels:LABEL_SELECTOR tolerates:TOLERATES
               order:{ORDER or Default::default()} after:KEY_AFTER limit:{LIMIT or PAGE_MAX};
+        LIST_LIMITS Limits(LimitQuery { name, pairs, paging: Paging { selector, order, after, limit } })
+            = name:LIMIT_NAME pairs:LIMIT_PAIRS
+              selector:SELECTOR order:{ORDER or Default::default()} after:KEY_AFTER
+              limit:{LIMIT or PAGE_MAX};
+        LIST_ITEMS Items(ItemQuery { queue, state, paging: Paging { selector, order, after, limit } })
+            = queue:KEY_VALUES state:ITEM_STATE
+              selector:SELECTOR order:{ORDER or Default::default()} after:KEY_AFTER
+              limit:{LIMIT or PAGE_MAX};
+        LIST_QUEUES Queues(Paging { selector, order, after, limit })
+            = selector:SELECTOR order:{ORDER or Default::default()} after:KEY_AFTER
+              limit:{LIMIT or PAGE_MAX};
         PLACE Position { ticket } = ticket:TICKET;
         BELONGINGS SessionContents { session, after } = session:(SESSION_ID) after:[FENCE];
     }

@@ -2,7 +2,8 @@
 
 use super::{Compare, Operand, SelectorError, SelectorExpr};
 use crate::limits::{SELECTOR_BYTES_MAX, SELECTOR_DEPTH_MAX, SELECTOR_TERMS_MAX};
-use crate::machine::key::{KeyError, PATH_NAME, RawPair, Reader, escaped, one_pair, tag_of};
+use crate::machine::key::{COUNT_NAME, KeyError, PAIR_PREFIX, Reader, escaped, one_pair, tag_of};
+use crate::pairs::RawPair;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -91,8 +92,8 @@ impl Parser<'_> {
         let name = name(&mut self.reader)?;
         self.reader.spaces();
         match name.as_str() {
-            "_pairs" => self.count(),
-            _ if name.starts_with('_') && name != PATH_NAME => {
+            COUNT_NAME => self.count(),
+            _ if name.starts_with(PAIR_PREFIX) => {
                 let why = KeyError::Reserved;
                 Err(SelectorError::Key { offset, why })
             }
@@ -159,7 +160,7 @@ impl Parser<'_> {
 }
 
 /// Parses the name of a pair, with or without quotes.
-pub(in crate::query) fn name(reader: &mut Reader<'_>) -> ParseResult<String> {
+pub(crate) fn name(reader: &mut Reader<'_>) -> ParseResult<String> {
     let offset = reader.at();
     let name = if reader.rest().starts_with('"') {
         reader.quoted()

@@ -17,15 +17,18 @@
 //!
 //! There is no `not`. Every comparison has its opposite, and for missing pairs people would often
 //! misjudge what `not` means.
+//!
+//! The selectors of workers are in the log. So a change of the grammar or its meaning needs a level.
 
 use crate::limits::{ORDER_NAMES_MAX, SELECTOR_BYTES_MAX, SELECTOR_DEPTH_MAX, SELECTOR_TERMS_MAX};
-use crate::machine::key::{KeyError, RawPair};
+use crate::machine::key::{KeyError, stands_alone};
+use crate::pairs::RawPair;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::fmt;
 
-pub(super) mod parse;
+pub(crate) mod parse;
 
 /// A condition on a key. `Display` writes the text that it was parsed from.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -147,9 +150,26 @@ impl Selector {
     pub(crate) fn matches(&self, key: &[u8]) -> bool {
         self.node.matches(key)
     }
+
+    /// Whether a condition is about a reserved pair, such as `_queue`.
+    pub(crate) fn names_reserved(&self) -> bool {
+        self.node.names_reserved()
+    }
 }
 
 impl SelectorExpr {
+    fn names_reserved(&self) -> bool {
+        match self {
+            Self::Any(nodes) | Self::All(nodes) => nodes.iter().any(Self::names_reserved),
+            Self::Pair {
+                pair: Operand { name, .. },
+                ..
+            }
+            | Self::Types { name, .. } => name.starts_with(b"_") && !stands_alone(name),
+            Self::Count { .. } => false,
+        }
+    }
+
     fn matches(&self, key: &[u8]) -> bool {
         match self {
             Self::Any(nodes) => nodes.iter().any(|node| node.matches(key)),

@@ -1,0 +1,84 @@
+//! Invariants of limits, work queues, and the claims for them.
+
+use super::{Checked, must};
+use crate::machine::command::Mode;
+use crate::machine::holder_counts::PackedMode;
+use crate::machine::indirect::Resolved;
+use crate::machine::key::KeyKind;
+use crate::machine::state::Ticket;
+use crate::machine::work_queue::{ItemState, Take};
+use crate::machine::{Machine, Origin};
+
+impl Machine {
+    pub(super) fn audit_items(&self) -> Checked {
+        for (at, item) in self.items.iter() {
+            let is_past = item.id.get().max(item.turn) < Origin::after(self.applied).packed();
+            must(is_past && item.turn > 0, "an item came by an applied slot")?;
+            let channel = item.channel.as_bytes();
+            let is_first = self.items.first_of(item.zone, channel) == Some(at);
+            let is_begun = matches!(item.state, ItemState::Taken | ItemState::Retrying);
+            must(is_first || !is_begun, "a channel has one attempt at a time")?;
+            if item.state == ItemState::Taken {
+                let lock = self.locks.get(item.zone, channel).into_iter();
+                let mut workers = lock.flat_map(|lock| self.grants.holders(lock));
+                let has_worker = workers.any(|(grant, _)| !grant.is_lost());
+                must(has_worker, "an item that was taken has a worker")?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks how the locks of limits and work queues are held and waited for.
+    pub(super) fn audit_managed_locks(&self) -> Checked {
+        for (_, lock) in self.locks.iter() {
+            let is_sound = match KeyKind::of(&lock.key) {
+                KeyKind::Plain => true,
+                KeyKind::Limited => self.locks.capacity(lock).is_none(),
+                KeyKind::Workers => lock.holders.is_none() && lock.counts.is_none(),
+                KeyKind::Counter => {
+                    self.locks.capacity(lock).is_some() || !self.queues.is_used(lock)
+                }
+                KeyKind::Channel => self.grants.holders(lock).all(|(grant, hold)| {
+                    let has_item = self.item_of(grant).is_some();
+                    hold.packed_mode == PackedMode::EXCLUSIVE && has_item != grant.is_lost()
+                }),
+            };
+            must(is_sound, "the lock of a limit or queue is used as one")?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn audit_asked(&self, ticket: &Ticket) -> Checked {
+        let Some(asked) = ticket.asked() else {
+            let is_plain = |key| KeyKind::of(key) == KeyKind::Plain;
+            let are_plain = self.locks_wanted(ticket).all(is_plain);
+            return must(are_plain, "only indirect claims wait for limits and items");
+        };
+        let is_sound = asked.indirect().is_some_and(|own| match own.key.permits() {
+            Some(_) => own.mode == Mode::Shared && own.key.kind() == KeyKind::Limited,
+            None => own.mode == Mode::Exclusive && Take::of(&own.key).is_some(),
+        });
+        let others = asked.iter().filter(|it| it.key.kind() != KeyKind::Plain);
+        let is_plain = !ticket.wants_any() && !ticket.is_reentrant();
+        let is_sound = is_sound && is_plain && others.count() == 1;
+        must(
+            is_sound,
+            "an indirect claim has the pairs that find its locks",
+        )?;
+        let waits_once = ticket.offered || self.queues.entries_of(ticket).count() == 1;
+        must(waits_once, "an indirect claim waits in one queue")
+    }
+
+    /// Checks that no claim for limits and no worker waits for what it could have.
+    pub(super) fn audit_indirect_waits(&self) -> Checked {
+        for (_, queue) in self.queues.iter().filter(|(_, queue)| !queue.in_work) {
+            let front = self.queues.front(queue).map(|at| self.ticket_at(at));
+            let front = front.filter(|it| self.is_ticket_alive(it) && !it.is_passed_over());
+            if let Some(claim) = front.and_then(|ticket| Some((ticket, ticket.asked()?))) {
+                let is_free = matches!(self.resolve_ticket(claim, &mut 0), Ok(Resolved::Free(_)));
+                must(!is_free, "a waiting indirect claim is blocked")?;
+            }
+        }
+        self.audit_workers()
+    }
+}

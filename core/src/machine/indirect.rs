@@ -1,0 +1,382 @@
+//! Indirect claims: the server finds their locks. A claim for limits gets the counters of the limits
+//! that apply to its pairs, and a worker gets a ready channel with the counters of that.
+//!
+//! The locks are found again at each look, because limits and channels change while a claim waits.
+//! It waits in one queue only: that of the first lock that it cannot get, or that of the workers. So
+//! it holds back no claim elsewhere, and one full limit does not stop the claims of others. It joins
+//! the other queues, at the position of its arrival, only when it is first in all of them and fits.
+//!
+//! The price is that a claim for two busy limits waits until both have room at the same time. It is
+//! never refused as a deadlock, like other claims for permits.
+//!
+//! Clients do not learn the counters of a grant. Its token depends on the locks that they named, or
+//! on the channel.
+
+use super::answer::{Answer, Event, Refusal, Table as Limited};
+use super::command::{Acquire, Command, Mode};
+use super::dedup::RequestSource;
+use super::dry_run::DryRun;
+use super::hold::Wanted;
+use super::key::{Key, KeyKind, LIMITS_NAME, TOLERATES_NAME, Value, is_counter};
+use super::parts::{Part, Parts};
+use super::queue_key::QueueKey;
+use super::state::{Outcome, QueueEntry, Ticket, TicketAction, WaitQueue};
+use super::table::Ref;
+use super::work_queue::Take;
+use super::{Machine, Origin};
+use crate::config::Access;
+use crate::ids::ZoneId;
+use alloc::borrow::Cow;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+
+/// The number of channels that a search passes for the time in which a key is freed or granted.
+const PASSED_FOR_A_KEY: usize = 16;
+
+/// The locks of an indirect claim, as things are.
+#[derive(Debug)]
+pub(super) enum Resolved {
+    /// The claim can get all of these, which are in the order of keys.
+    Free(Vec<Part>),
+    /// The claim has to wait for this one.
+    Blocked(Part),
+}
+
+impl Parts {
+    /// The part by which the server finds further locks, if there is one.
+    pub fn indirect(&self) -> Option<&Part> {
+        self.iter().find(|part| part.key.kind().is_indirect())
+    }
+}
+
+const MANAGED: &str = "only servers take the counter of a limit, or a channel of a queue";
+
+impl Acquire {
+    /// Checks the keys that belong to limits and work queues.
+    pub(super) fn check_indirect(&self) -> Result<(), &'static str> {
+        let mut special = self
+            .parts
+            .iter()
+            .filter(|it| it.key.kind() != KeyKind::Plain);
+        let Some(part) = special.next() else {
+            return Ok(());
+        };
+        if self.any.is_some() || self.reentrant || special.next().is_some() {
+            return Err(
+                "a claim for limits or for an item has one set of pairs, and is neither re-entrant nor for any of several locks",
+            );
+        }
+        match part.key.kind() {
+            KeyKind::Limited if part.key.permits().is_none() => {
+                Err("the number of permits must be from 1 to 2^30, as a u32")
+            }
+            KeyKind::Limited if part.mode != Mode::Shared => {
+                Err("the pairs for limits are claimed in the mode shared")
+            }
+            KeyKind::Limited => part.key.check_pairs(LIMITS_NAME),
+            KeyKind::Workers if self.parts.count() > 1 || part.mode != Mode::Exclusive => {
+                Err("a claim for an item is exclusive, and names no other lock")
+            }
+            KeyKind::Workers => Take::check(&part.key),
+            KeyKind::Plain | KeyKind::Channel | KeyKind::Counter => Err(MANAGED),
+        }
+    }
+
+    /// The locks of an indirect claim. A worker's key gets the taints that it tolerates.
+    fn asked(&self) -> Cow<'_, Parts> {
+        if self.parts.is_for_item() && !self.tolerates.is_empty() {
+            let Part { key, mode } = self.parts.first();
+            let taints = Value::Bytes(self.tolerates.as_bytes().into());
+            if let Ok(key) = key.with(TOLERATES_NAME, taints) {
+                return Cow::Owned(Parts::one(key, *mode));
+            }
+        }
+        Cow::Borrowed(&self.parts)
+    }
+}
+
+/// Checks a lock that a client converts or resizes.
+pub(super) fn check_unmanaged(key: &Key, mode: Mode) -> Result<(), &'static str> {
+    match key.kind() {
+        KeyKind::Plain => Ok(()),
+        KeyKind::Limited if mode == Mode::Shared => Ok(()),
+        KeyKind::Limited | KeyKind::Counter | KeyKind::Channel | KeyKind::Workers => {
+            Err("the locks of limits and queues can't be converted or resized")
+        }
+    }
+}
+
+impl Machine {
+    /// Whether a claim could get this lock at once. The maximum of a counter is that in `part`: the
+    /// lock learns of a change only when a claim joins it.
+    pub(super) fn is_free_for(&self, zone: ZoneId, queue_key: QueueKey, part: &Part) -> bool {
+        let found = self.locks.named(zone, part.key.as_bytes());
+        let used = found.filter(|at| self.queues.is_used(self.locks.at(*at)));
+        if let Mode::Permits { n, capacity } = part.mode
+            && is_counter(part.key.as_bytes())
+        {
+            let taken = used.map_or(0, |at| self.locks.permits_taken(at));
+            return taken + u64::from(n) <= u64::from(capacity)
+                && used.is_none_or(|at| self.is_in_front(queue_key, at));
+        }
+        used.is_none_or(|at| self.is_first(queue_key, Wanted::new(at, part.mode)))
+    }
+
+    /// Finds the locks of an indirect claim. It keeps waiting for the lock `stands` while that stops
+    /// it. `passed` counts the channels that were searched.
+    pub(super) fn resolve(
+        &self,
+        (zone, asked): (ZoneId, &Parts),
+        (queue_key, stands): (QueueKey, Option<&[u8]>),
+        passed: &mut usize,
+    ) -> Result<Resolved, Refusal> {
+        let Some(own) = asked.indirect() else {
+            panic!("an indirect claim has the pairs by which its locks are found");
+        };
+        let Some(n) = own.key.permits() else {
+            let is_next = self.is_free_for(zone, queue_key, own);
+            let found = is_next.then(|| self.next_channel((zone, &own.key), queue_key, passed));
+            let found = found.flatten().map(in_order).map(Resolved::Free);
+            return Ok(found.unwrap_or_else(|| Resolved::Blocked(own.clone())));
+        };
+        let mut parts = self.counters(zone, own.key.as_bytes(), n)?;
+        // A claim for more than the maximum would hold back all others for ever.
+        if let Some(small) = parts.iter().find(|part| n > part.mode.numbers().2) {
+            return Err(self.limit_full(zone, queue_key, small));
+        }
+        for part in asked.iter() {
+            let lock = self.locks.named(zone, part.key.as_bytes());
+            lock.map_or(Ok(()), |lock| self.check_sharing(lock, part.mode))?;
+            parts.push(part.clone());
+        }
+        let is_blocked = |part: &&Part| !self.is_free_for(zone, queue_key, part);
+        let present = parts
+            .iter()
+            .find(|part| Some(part.key.as_bytes()) == stands);
+        let blocked = present.filter(is_blocked);
+        Ok(match blocked.or_else(|| parts.iter().find(is_blocked)) {
+            Some(part) => Resolved::Blocked(part.clone()),
+            None => Resolved::Free(in_order(parts)),
+        })
+    }
+
+    /// Decides whether a new indirect claim is served at once, waits, or is refused.
+    pub(super) fn judge_indirect(
+        &self,
+        (command, acquire): (&Command, &Acquire),
+        (asked, queue_key): (&Parts, QueueKey),
+        passed: &mut usize,
+    ) -> Result<Resolved, Refusal> {
+        let zone = command.zone;
+        if self.shared.access(zone) != Access::Open {
+            return Err(Refusal::ZoneClosed);
+        }
+        self.check_taints(zone, &acquire.parts, &acquire.tolerates)?;
+        let resolved = self.resolve((zone, asked), (queue_key, None), passed)?;
+        let exceeded = match &resolved {
+            Resolved::Free(parts) => self.exceeded(zone, parts.len(), true),
+            Resolved::Blocked(part) if acquire.wait_ms == 0 => {
+                return Err(self.why_blocked(zone, queue_key, part));
+            }
+            Resolved::Blocked(part) => {
+                let is_new = part.key.kind() == KeyKind::Workers
+                    && self.locks.named(zone, part.key.as_bytes()).is_none();
+                let is_full = is_new && self.workers.count_in(zone) >= self.limits.selectors;
+                let too_many = is_full.then_some(Limited::Selectors);
+                too_many.or_else(|| self.exceeded(zone, 1, false))
+            }
+        };
+        exceeded.map_or(Ok(()), |what| Err(Refusal::Quota { what }))?;
+        if let Some(allowance) = self.allowance(zone, &command.principal) {
+            allowance.check(&acquire.parts, acquire.locks_counted())?;
+        }
+        Ok(resolved)
+    }
+
+    /// Serves a new indirect claim, or queues it.
+    pub(super) fn acquire_indirect(
+        &mut self,
+        (origin, command, acquire): (Origin, &Command, &Acquire),
+        from: RequestSource,
+    ) -> Result<(Answer, Option<Outcome>), Refusal> {
+        let (zone, asked, mut passed) = (command.zone, acquire.asked(), 0);
+        let queue_key = QueueKey::of_claim(self.stamp, acquire.priority, origin.ticket());
+        let judged = self.judge_indirect((command, acquire), (&asked, queue_key), &mut passed);
+        self.budget.spend_visits(passed);
+        let resolved = judged?;
+        let mut options = self.options_of(command, acquire, from.session());
+        Ok(match resolved {
+            Resolved::Free(parts) => {
+                self.note_turn(zone, &asked.first().key, &parts);
+                let wanted = self.records_for(zone, &parts);
+                let grant = self.grant_at_once(&wanted, options, (command, from));
+                self.granted(grant, visible(parts))
+            }
+            Resolved::Blocked(part) => {
+                let wanted = self.records_for(zone, &[part]);
+                // The command's bytes would keep its whole entry in memory.
+                let copy = |part: &Part| Part {
+                    key: Key::copied(part.key.as_bytes()),
+                    mode: part.mode,
+                };
+                options.asked = Some(Box::new(Parts::sorted(asked.iter().map(copy))));
+                let (ticket, action) = ((origin.ticket(), zone), TicketAction::Take(options));
+                self.enqueue(&wanted, ticket, acquire.wait_ms, action, from)
+            }
+        })
+    }
+
+    /// What would become of a new indirect claim.
+    pub(super) fn foresee_indirect(
+        &self,
+        (command, acquire): (&Command, &Acquire),
+        queue_key: QueueKey,
+    ) -> Result<DryRun, Refusal> {
+        let resolved =
+            self.judge_indirect((command, acquire), (&acquire.asked(), queue_key), &mut 0);
+        Ok(match resolved? {
+            Resolved::Free(parts) => DryRun::Get(visible(parts)),
+            Resolved::Blocked(part) => {
+                let lock = self.locks.named(command.zone, part.key.as_bytes());
+                let wanted = lock.map(|lock| Wanted::new(lock, part.mode));
+                DryRun::Wait {
+                    position: self.position_of(queue_key, wanted.as_slice(), false),
+                    by: self
+                        .why_blocked(command.zone, queue_key, &part)
+                        .into_holders(),
+                }
+            }
+        })
+    }
+
+    /// The refusal of an indirect claim that does not wait for this lock any longer.
+    pub(super) fn why_blocked(&self, zone: ZoneId, queue_key: QueueKey, part: &Part) -> Refusal {
+        match part.key.kind() {
+            KeyKind::Workers => Refusal::NoItem,
+            KeyKind::Counter => self.limit_full(zone, queue_key, part),
+            KeyKind::Plain | KeyKind::Channel | KeyKind::Limited => {
+                let lock = self.locks.named(zone, part.key.as_bytes());
+                let wanted = lock.map(|lock| Wanted::new(lock, part.mode));
+                let by = self.blockers(queue_key, None, wanted.into_iter());
+                Refusal::Held { by }
+            }
+        }
+    }
+
+    /// The locks that an indirect claim gets or waits for. Each gets a record if it has none.
+    pub(super) fn records_for(&mut self, zone: ZoneId, parts: &[Part]) -> Vec<Wanted> {
+        let wanted = parts.iter().map(|part| {
+            let found = self.locks.named(zone, part.key.as_bytes());
+            if found.is_none() {
+                self.workers.insert(zone, part.key.as_bytes());
+            }
+            let lock = self.lock_for(zone, found, part);
+            if let Mode::Permits { capacity, .. } = part.mode
+                && is_counter(part.key.as_bytes())
+            {
+                self.locks.set_capacity(lock, capacity);
+            }
+            Wanted::new(lock, part.mode)
+        });
+        wanted.collect()
+    }
+
+    /// The locks of a waiting indirect claim, as things are.
+    pub(super) fn resolve_ticket(
+        &self,
+        (ticket, asked): (&Ticket, &Parts),
+        passed: &mut usize,
+    ) -> Result<Resolved, Refusal> {
+        let stands = self.wanted_by(ticket).next();
+        let stands = stands.map(|wanted| &*self.locks.at(wanted.lock).key);
+        self.resolve((ticket.zone, asked), (ticket.queue_key(), stands), passed)
+    }
+
+    /// Serves an indirect claim that is first in its queue, or moves it to the queue of another lock.
+    /// [`Self::wake`] calls this, and the locks are marked for it.
+    pub(super) fn serve_indirect(
+        &mut self,
+        queue: Ref<WaitQueue>,
+        (at, asked): (Ref<Ticket>, &Parts),
+        events: &mut Vec<Event>,
+    ) {
+        if !self.has_room_for(at, false) {
+            return self.defer(queue);
+        }
+        let (zone, mut passed) = (self.tickets.at(at).zone, 0);
+        let resolved = self.resolve_ticket((self.tickets.at(at), asked), &mut passed);
+        self.spend(passed / PASSED_FOR_A_KEY);
+        let parts = match resolved {
+            Ok(Resolved::Free(parts)) => parts,
+            Ok(Resolved::Blocked(part)) => return self.wait_only_for(at, &[part]),
+            Err(refusal) => return self.end_ticket(at, refusal, events),
+        };
+        if self.shared.access(zone) == Access::Frozen {
+            return self.end_ticket(at, Refusal::ZoneClosed, events);
+        }
+        // The claim counts as one lock already.
+        let exceeded = (parts.len() > 1).then(|| self.exceeded(zone, parts.len() - 1, true));
+        if let Some(what) = exceeded.flatten() {
+            return self.end_ticket(at, Refusal::Quota { what }, events);
+        }
+        let needs_no_offer = self.needs_no_offer(at);
+        if needs_no_offer || self.is_there(at, events) {
+            self.spend(parts.len() - 1);
+            self.note_turn(zone, &asked.first().key, &parts);
+            self.wait_only_for(at, &parts);
+            if needs_no_offer {
+                self.grant_ticket(at, events);
+            } else {
+                self.offer(at);
+                let ticket = self.tickets.at(at).id;
+                events.push(Event::Offered { ticket });
+            }
+        }
+    }
+
+    /// Lets an indirect claim without an offer wait for these locks instead of its present ones. The
+    /// caller must then call [`Self::wake`].
+    fn wait_only_for(&mut self, at: Ref<Ticket>, parts: &[Part]) {
+        let ticket = self.tickets.at(at);
+        let zone = ticket.zone;
+        let present = self.wanted_by(ticket);
+        let present = present.map(|wanted| &*self.locks.at(wanted.lock).key);
+        if present.eq(parts.iter().map(|part| part.key.as_bytes())) {
+            return drop(self.records_for(zone, parts));
+        }
+        let mut next: Option<Ref<QueueEntry>> = ticket.entries;
+        while let Some(entry) = next {
+            next = self.give_up(entry, false, zone);
+        }
+        for wanted in self.records_for(zone, parts).into_iter().rev() {
+            next = Some(self.stand(at, wanted, next));
+        }
+        self.tickets.change(at, |ticket| ticket.entries = next);
+    }
+
+    /// Takes an indirect claim out of the queues of the locks that it was offered. It waits for its
+    /// own pairs, where it holds back no other claim. The caller must then call [`Self::wake`].
+    pub(super) fn forget_offered_locks(&mut self, at: Ref<Ticket>) {
+        let ticket = self.tickets.at(at);
+        if let Some(own) = ticket.asked().and_then(Parts::indirect).cloned() {
+            let zone = ticket.zone;
+            self.wait_only_for(at, core::slice::from_ref(&own));
+            let lock = self.locks.named(zone, own.key.as_bytes());
+            self.woken.extend(lock);
+        }
+    }
+}
+
+fn in_order(mut parts: Vec<Part>) -> Vec<Part> {
+    parts.sort_unstable_by(|a, b| a.key.cmp(&b.key));
+    parts
+}
+
+/// The locks of a grant that its client is told of.
+fn visible(parts: Vec<Part>) -> Parts {
+    Parts::sorted(
+        parts
+            .into_iter()
+            .filter(|it| !is_counter(it.key.as_bytes())),
+    )
+}

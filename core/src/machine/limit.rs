@@ -1,0 +1,226 @@
+//! Limits: rules that allow a number of claims at once for each combination of values.
+//!
+//! A limit has no count of its own. For each combination of values it is a lock with permits, its
+//! *counter*, and a claim gets permits of all of its counters like any other locks
+//! (`indirect.rs`). So permits expire, survive restarts and are counted by the code for locks, and
+//! a grant stays counted where it was if the rules change.
+
+use super::Machine;
+use super::answer::{Answer, Event, Refusal, Table as Limited};
+use super::command::Mode;
+use super::hold::Wanted;
+use super::key::{Key, KeyKind, LIMIT_NAME, LIMITS_NAME, Value, check_name, text_in};
+use super::parts::Part;
+use super::queue_key::QueueKey;
+use super::state::Lock;
+use super::table::Ref;
+use super::u64_of;
+use crate::ids::ZoneId;
+use crate::limits::PERMITS_MAX;
+use crate::pairs::RawPair;
+use alloc::boxed::Box;
+use alloc::string::ToString;
+use alloc::vec::Vec;
+use core::fmt;
+
+mod group;
+mod view;
+
+pub use group::Group;
+pub use view::LimitView;
+
+/// A limit, or an override of one.
+#[derive(Clone, Debug)]
+pub(crate) struct Limit {
+    pub(super) zone: ZoneId,
+    /// `LIMIT`, or `LIMIT/OVERRIDE`.
+    pub(crate) name: Box<str>,
+    /// The group of an override includes that of its limit.
+    pub(super) group: Group,
+    /// `None` counts without a bound.
+    pub(super) max: Option<u32>,
+}
+
+impl Limit {
+    /// The name of the limit that this one overrides, if any.
+    pub(crate) fn overrides(&self) -> Option<&str> {
+        self.name.split_once('/').map(|(limit, _)| limit)
+    }
+
+    pub(super) fn is_override_of(&self, limit: &Self) -> bool {
+        self.zone == limit.zone && self.overrides() == Some(&limit.name)
+    }
+
+    /// The key by which lists select and sort the limit: its group and its name.
+    pub(crate) fn list_key(&self) -> Key {
+        Key::counter(&self.name, self.group.raw())
+    }
+
+    /// The key of the counter for a claim to which the limit applies.
+    pub(super) fn counter(&self, pairs: &[u8]) -> Key {
+        let group = self.group.as_key().as_bytes();
+        let is_counted = |pair: &RawPair<'_>| RawPair::named(group, pair.name).is_some();
+        Key::counter(&self.name, RawPair::all(pairs).filter(is_counted))
+    }
+}
+
+/// Checks the name of a limit, or of an override as `LIMIT/OVERRIDE`.
+pub(crate) fn check_limit_name(name: &str) -> Result<(), &'static str> {
+    name.splitn(2, '/').try_for_each(check_name)
+}
+
+pub(super) fn check_limit(name: &str, group: &Group, max: Option<u32>) -> Result<(), &'static str> {
+    if max > Some(PERMITS_MAX) {
+        return Err("the maximum must be from 0 to 2^30");
+    }
+    check_limit_name(name).and(group.check())
+}
+
+impl Key {
+    /// The number of permits that a claim for limits takes of each counter.
+    pub(crate) fn permits(&self) -> Option<u32> {
+        let Value::U32(permits) = self.value(LIMITS_NAME)? else {
+            return None;
+        };
+        (1..=PERMITS_MAX).contains(&permits).then_some(permits)
+    }
+}
+
+/// The limit that stops a claim.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct LimitFull {
+    /// The counter: the limit's name, and the values that it counts.
+    pub counter: Key,
+    /// The limit's maximum.
+    pub max: u32,
+    /// The permits in use.
+    pub used: u64,
+}
+
+impl LimitFull {
+    /// The name of the limit, or of the override as `LIMIT/OVERRIDE`.
+    pub fn limit(&self) -> &str {
+        text_in(self.counter.as_bytes(), LIMIT_NAME)
+    }
+}
+
+impl fmt::Display for LimitFull {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (limit, max, used) = (self.limit(), self.max, self.used);
+        let values = self.counter.without(LIMIT_NAME);
+        let values = values.map(|key| key.to_string()).unwrap_or_default();
+        write!(f, "limit {limit} allows {max} at once for {values}")?;
+        write!(f, "; in use: {used}")
+    }
+}
+
+impl Machine {
+    /// The counters of the limits that apply to a claim with these pairs, each with the permits that
+    /// the claim takes and the limit's maximum.
+    pub(super) fn counters(
+        &self,
+        zone: ZoneId,
+        pairs: &[u8],
+        n: u32,
+    ) -> Result<Vec<Part>, Refusal> {
+        let applying = self.rules.applying(zone, pairs)?.into_iter();
+        let counting = applying.filter(|(_, is_replaced)| !is_replaced);
+        let counters = counting.map(|(limit, _)| {
+            let (key, capacity) = (limit.counter(pairs), limit.max.unwrap_or(PERMITS_MAX));
+            let mode = Mode::Permits { n, capacity };
+            Part { key, mode }
+        });
+        Ok(counters.collect())
+    }
+
+    /// The refusal of a claim that does not get its permits of a counter.
+    pub(super) fn limit_full(&self, zone: ZoneId, queue_key: QueueKey, counter: &Part) -> Refusal {
+        let lock = self.locks.named(zone, counter.key.as_bytes());
+        // No holder is compatible with this mode, so all are shown.
+        let wanted = lock.map(|lock| Wanted::new(lock, Mode::Exclusive));
+        Refusal::Limited {
+            by: self.blockers(queue_key, None, wanted.into_iter()),
+            limit: Box::new(LimitFull {
+                counter: counter.key.clone(),
+                max: counter.mode.numbers().2,
+                used: lock.map_or(0, |lock| self.locks.permits_taken(lock)),
+            }),
+        }
+    }
+
+    /// The record that a limit would have, and whether it is new.
+    pub(super) fn judge_limit(
+        &self,
+        zone: ZoneId,
+        (name, group, max): (&str, &Group, Option<u32>),
+    ) -> Result<(Limit, bool), Refusal> {
+        let mut new = Limit {
+            zone,
+            name: name.into(),
+            group: Group::from_key(Key::copied(group.as_key().as_bytes())),
+            max,
+        };
+        if let Some(limit) = new.overrides() {
+            let limit = self.rules.get(zone, limit).ok_or(Refusal::NoSuchLimit)?;
+            new.group = limit.group.and(group).ok_or(Refusal::OtherGroup)?;
+        }
+        if let Some(old) = self.rules.get(zone, name) {
+            let is_same = old.group == new.group;
+            return is_same.then_some((new, false)).ok_or(Refusal::OtherGroup);
+        }
+        if let Some(other) = self.rules.with_group_of(&new) {
+            let by = other.name.to_string();
+            return Err(Refusal::GroupInUse { by });
+        }
+        if self.rules.count_in(zone) >= self.limits.rules {
+            let what = Limited::Rules;
+            return Err(Refusal::Quota { what });
+        }
+        Ok((new, true))
+    }
+
+    /// Adds a limit or an override, or changes its maximum.
+    pub(super) fn set_limit(
+        &mut self,
+        zone: ZoneId,
+        limit: (&str, &Group, Option<u32>),
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        let (limit, is_new) = self.judge_limit(zone, limit)?;
+        self.rules.put(limit);
+        self.reconsider(zone, events);
+        Ok(Answer::LimitSet { is_new })
+    }
+
+    pub(super) fn limit_named(&self, zone: ZoneId, name: &str) -> Result<Ref<Limit>, Refusal> {
+        self.rules.named(zone, name).ok_or(Refusal::NoSuchLimit)
+    }
+
+    /// Removes an override, or a limit with its overrides.
+    pub(super) fn remove_limit(
+        &mut self,
+        zone: ZoneId,
+        name: &str,
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        let overrides = u64_of(self.rules.remove(self.limit_named(zone, name)?));
+        self.reconsider(zone, events);
+        Ok(Answer::LimitRemoved { overrides })
+    }
+
+    /// Serves the queues in which claims wait because of limits, after these have changed. It walks
+    /// all wait queues: an index would cost every wait, for a command that only admins send.
+    fn reconsider(&mut self, zone: ZoneId, events: &mut Vec<Event>) {
+        let waits_for_limits = |at: &Ref<Lock>| {
+            let lock = self.locks.at(*at);
+            let kind = KeyKind::of(&lock.key);
+            lock.zone == zone && matches!(kind, KeyKind::Counter | KeyKind::Workers)
+        };
+        let locks = self.queues.iter().map(|(_, queue)| queue.lock);
+        let locks: Vec<Ref<Lock>> = locks.filter(waits_for_limits).collect();
+        self.budget.spend_visits(self.queues.len());
+        self.woken.extend(locks);
+        self.budget.allow_one();
+        self.wake(false, events);
+    }
+}

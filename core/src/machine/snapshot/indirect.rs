@@ -1,0 +1,144 @@
+//! Limits, items, cursors and the locks that indirect claims asked for, as bytes. A cluster without
+//! them writes none of it.
+
+use super::form::{ReadResult, Reader, Writer};
+use super::kept::take_text;
+use super::records::{SnapshotRecord, put_parts, take_key, take_parts, take_priority};
+use super::stored::{Expected, Restorable, has_zone, there};
+use crate::ids::{ItemId, ZoneId};
+use crate::limits::{ITEM_BYTES_MAX, LIMIT_NAME_BYTES_MAX};
+use crate::machine::Machine;
+use crate::machine::key::{Key, check_name};
+use crate::machine::limit::{Group, Limit, check_limit};
+use crate::machine::parts::Parts;
+use crate::machine::store::Cursor;
+use crate::machine::table::Ref;
+use crate::machine::work_queue::{Item, ItemState};
+use crate::time::ClusterTime;
+use alloc::boxed::Box;
+use bytes::Bytes;
+
+/// The bytes of the name of an override, with that of its limit.
+pub(super) const FULL_NAME_BYTES_MAX: usize = 2 * LIMIT_NAME_BYTES_MAX + 1;
+
+impl SnapshotRecord for Limit {
+    fn put(&self, to: &mut Writer<'_>) {
+        to.u32(self.zone.get());
+        to.short_string(self.name.as_bytes());
+        to.string(self.group.as_key().as_bytes());
+        to.option(self.max.map(u64::from));
+    }
+
+    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+        let narrow = |max| u32::try_from(max).unwrap_or(u32::MAX);
+        Ok(Self {
+            zone: ZoneId::new(from.u32()?),
+            name: take_text(from, FULL_NAME_BYTES_MAX)?.into(),
+            group: Group::from_key(Key::copied(take_key(from)?)),
+            max: from.option()?.map(narrow),
+        })
+    }
+}
+
+impl Restorable for Limit {
+    fn check(&self, machine: &Machine) -> Expected {
+        has_zone(machine, self.zone)?;
+        let is_valid = check_limit(&self.name, &self.group, self.max).is_ok();
+        there(is_valid, "a valid limit")
+    }
+}
+
+impl SnapshotRecord for Item {
+    fn put(&self, to: &mut Writer<'_>) {
+        to.u64(self.id.get());
+        to.u32(self.zone.get());
+        to.stamp(self.since);
+        to.u64(self.turn);
+        to.u8(self.state.number());
+        to.stamp(self.until);
+        to.u8(self.priority);
+        to.u32(self.attempts);
+        to.u32(self.attempts_max);
+        to.bool(self.retries_last);
+        to.bool(self.is_replaced);
+        to.string(self.channel.as_bytes());
+        to.string(&self.data);
+    }
+
+    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+        let expected = "the state of an item, 1 to 5";
+        Ok(Self {
+            id: ItemId::new(from.u64()?),
+            zone: ZoneId::new(from.u32()?),
+            since: from.stamp()?,
+            turn: from.u64()?,
+            state: from.one_of(&ItemState::ALL, ItemState::number, expected)?,
+            until: from.stamp()?,
+            priority: take_priority(from)?,
+            attempts: from.u32()?,
+            attempts_max: from.u32()?,
+            retries_last: from.bool()?,
+            is_replaced: from.bool()?,
+            channel: Key::copied(take_key(from)?),
+            data: Bytes::copy_from_slice(from.string(ITEM_BYTES_MAX)?),
+        })
+    }
+}
+
+impl Restorable for Item {
+    fn check(&self, machine: &Machine) -> Expected {
+        has_zone(machine, self.zone)?;
+        there(self.channel.check_channel().is_ok(), "a valid channel")?;
+        let has_end = self.until > ClusterTime::ZERO;
+        there(has_end == self.state.is_timed(), "an end of a timed state")?;
+        let may_be_replaced = self.state == ItemState::Taken;
+        there(
+            may_be_replaced || !self.is_replaced,
+            "a worker of a replaced item",
+        )
+    }
+}
+
+impl SnapshotRecord for Cursor {
+    fn put(&self, to: &mut Writer<'_>) {
+        to.u32(self.zone.get());
+        to.short_string(self.queue.as_bytes());
+        to.u64(self.last);
+    }
+
+    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+        Ok(Self {
+            zone: ZoneId::new(from.u32()?),
+            queue: take_text(from, LIMIT_NAME_BYTES_MAX)?.into(),
+            last: from.u64()?,
+        })
+    }
+}
+
+impl Restorable for Cursor {
+    fn check(&self, machine: &Machine) -> Expected {
+        has_zone(machine, self.zone)?;
+        there(check_name(&self.queue).is_ok(), "the name of a queue")
+    }
+}
+
+/// Stands before the kind of an indirect claim's ticket.
+const INDIRECT: u8 = 9;
+
+pub(super) fn put_asked(to: &mut Writer<'_>, asked: Option<&Parts>) {
+    if let Some(asked) = asked {
+        to.u8(INDIRECT);
+        put_parts(to, asked.count(), asked.iter());
+    }
+}
+
+/// The locks that an indirect claim asked for, if `kind` announces them, and the kind that follows.
+pub(super) fn take_asked(from: &mut Reader<'_>, kind: u8) -> ReadResult<(Option<Box<Parts>>, u8)> {
+    if kind != INDIRECT || from.version < 11 {
+        return Ok((None, kind));
+    }
+    match Parts::new(take_parts(from)?) {
+        Ok(asked) => Ok((Some(Box::new(asked)), from.u8()?)),
+        Err(_) => from.bad(0, "the keys of one claim", 0),
+    }
+}

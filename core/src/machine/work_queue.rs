@@ -1,0 +1,314 @@
+//! Work queues: items in channels, of which workers get one at a time.
+//!
+//! A channel is a lock with a list of items. The grant that holds the lock has the channel's first
+//! item, so leases, fences and tokens of items are those of locks. An item leaves its channel only
+//! when its holder reports it as done, and comes back if the grant ends in any other way.
+//! `workers.rs` chooses the channel for a worker.
+
+use super::answer::{Answer, Event, Refusal, Table as Limited};
+use super::command::Operation;
+use super::history::What;
+use super::key::{Key, KeyKind};
+use super::state::Grant;
+use super::table::Ref;
+use super::{Machine, Origin};
+use crate::config::Access;
+use crate::ids::{Fence, ItemId, ZoneId};
+use crate::machine::hold::millis;
+use crate::time::ClusterTime;
+use alloc::vec::Vec;
+use bytes::Bytes;
+use core::time::Duration;
+
+mod item;
+mod take;
+mod view;
+mod workers;
+
+pub(crate) use item::Item;
+pub use item::ItemState;
+pub(super) use item::{check_push, check_queue};
+pub use take::ChannelOrder;
+pub(super) use take::Take;
+pub use view::{ItemView, QueueView};
+pub(super) use workers::Workers;
+
+/// The values of a push.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Push<'a> {
+    channel: &'a Key,
+    data: &'a [u8],
+    replace: bool,
+    delay_ms: u64,
+    priority: u8,
+    attempts: u32,
+    retries_last: bool,
+}
+
+impl<'a> Push<'a> {
+    pub(super) fn of(push: &'a Operation) -> Self {
+        let &Operation::Push {
+            ref channel,
+            ref data,
+            replace,
+            delay_ms,
+            priority,
+            attempts,
+            retries_last,
+        } = push
+        else {
+            panic!("the operation is a push");
+        };
+        Self {
+            channel,
+            data,
+            replace,
+            delay_ms,
+            priority,
+            attempts,
+            retries_last,
+        }
+    }
+}
+
+impl Machine {
+    /// The item that a push would store, and the last item of its channel if the push replaces that.
+    pub(super) fn judge_push(
+        &self,
+        (origin, zone): (Origin, ZoneId),
+        push: Push<'_>,
+    ) -> Result<(Item, Option<Ref<Item>>), Refusal> {
+        if self.shared.access(zone) != Access::Open {
+            return Err(Refusal::ZoneClosed);
+        }
+        let (state, until) = match push.delay_ms {
+            0 => (ItemState::Waiting, ClusterTime::ZERO),
+            ms => (
+                ItemState::Delayed,
+                self.stamp.plus(Duration::from_millis(ms)),
+            ),
+        };
+        let new = Item {
+            id: ItemId::new(origin.packed()),
+            zone,
+            channel: push.channel.clone(),
+            data: Bytes::copy_from_slice(push.data),
+            since: self.stamp,
+            turn: origin.packed(),
+            state,
+            until,
+            priority: push.priority,
+            attempts: 0,
+            attempts_max: push.attempts,
+            retries_last: push.retries_last,
+            is_replaced: false,
+        };
+        let last = || self.items.last_of(zone, push.channel.as_bytes());
+        let last = push.replace.then(last).flatten();
+        let old = last.map(|at| self.items.at(at));
+        self.check_room(&new, old.filter(|old| old.state != ItemState::Taken))?;
+        Ok((new, last))
+    }
+
+    /// Refuses an item that would exceed a bound if it took the place of `old`.
+    fn check_room(&self, new: &Item, old: Option<&Item>) -> Result<(), Refusal> {
+        let queue = self.items.queue(new.zone, new.channel.queue());
+        let counts = queue.map(|queue| queue.counts()).unwrap_or_default();
+        let more = new.size().saturating_sub(old.map_or(0, Item::size));
+        let what = if old.is_none() && counts.items >= self.limits.queue_items {
+            Limited::QueueItems
+        } else if counts.bytes + more > self.limits.queue_bytes {
+            Limited::QueueBytes
+        } else if self.items.bytes_in(new.zone) + more > self.limits.item_bytes {
+            Limited::ItemBytes
+        } else {
+            return Ok(());
+        };
+        Err(Refusal::Quota { what })
+    }
+
+    /// Adds an item to the end of its channel, or updates the last one.
+    pub(super) fn push(
+        &mut self,
+        (origin, zone): (Origin, ZoneId),
+        push: Push<'_>,
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        let (new, last) = self.judge_push((origin, zone), push)?;
+        let (at, replaced) = match last {
+            Some(at) if self.items.at(at).state != ItemState::Taken => {
+                self.items.change(at, |old| old.update(new));
+                (at, true)
+            }
+            Some(taken) => {
+                self.items.change(taken, |old| old.is_replaced = true);
+                (self.items.insert(new), false)
+            }
+            None => (self.items.insert(new), false),
+        };
+        let item = self.items.at(at).id;
+        self.serve_workers_of(zone, push.channel, events);
+        Ok(Answer::Pushed { item, replaced })
+    }
+
+    /// The item that a grant has, if it holds a channel.
+    pub(super) fn item_of(&self, grant: &Grant) -> Option<Ref<Item>> {
+        let first = self.first_item_for(grant)?;
+        (self.items.at(first).state == ItemState::Taken).then_some(first)
+    }
+
+    fn first_item_for(&self, grant: &Grant) -> Option<Ref<Item>> {
+        if self.items.len() == 0 {
+            return None;
+        }
+        let mut keys = self.locks_held(grant);
+        let channel = keys.find(|key| KeyKind::of(key) == KeyKind::Channel)?;
+        self.items.first_of(grant.zone, channel)
+    }
+
+    /// Gives a new grant the first item of its channel, if it holds one.
+    pub(super) fn begin_attempt(&mut self, grant: Ref<Grant>) {
+        if let Some(at) = self.first_item_for(self.grants.at(grant)) {
+            self.items.change(at, |item| {
+                item.become_untimed(ItemState::Taken);
+                item.attempts = item.attempts.saturating_add(1);
+            });
+        }
+    }
+
+    /// Puts back the item of a grant that ends, if it has one. A mere release counts as no attempt:
+    /// servers and clients release grants of which no worker has heard. Returns the time until the
+    /// channel's next attempt, or `None` if the item has failed for good.
+    pub(super) fn put_back(&mut self, grant: Ref<Grant>, has_failed: bool) -> Option<Duration> {
+        let (at, now) = (self.item_of(self.grants.at(grant))?, self.stamp);
+        if self.items.at(at).is_replaced {
+            self.items.remove(at);
+            return Some(Duration::ZERO);
+        }
+        self.items.change(at, |item| {
+            if has_failed {
+                item.fail(now);
+            } else {
+                item.become_untimed(ItemState::Waiting);
+                item.attempts = item.attempts.saturating_sub(1);
+            }
+        });
+        let item = self.items.at(at);
+        (item.state != ItemState::Failed).then(|| item.until.since(now))
+    }
+
+    /// The grant that a worker reports on, and its item.
+    pub(super) fn judge_report(
+        &self,
+        (zone, key, fence): (ZoneId, &Key, Fence),
+    ) -> Result<(Ref<Grant>, Ref<Item>), Refusal> {
+        let grant = self.living_grant(zone, key, fence)?;
+        let item = self.item_of(self.grants.at(grant));
+        Ok((grant, item.ok_or(Refusal::NoSuchItem)?))
+    }
+
+    /// Ends an attempt by the report of its worker, and releases the channel.
+    pub(super) fn report(
+        &mut self,
+        proved: (ZoneId, &Key, Fence),
+        is_done: bool,
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        let (grant, at) = self.judge_report(proved)?;
+        let item = self.items.at(at).id;
+        let answer = if is_done {
+            self.items.remove(at);
+            Answer::Completed { item }
+        } else {
+            let retry_ms = self.put_back(grant, true).map(millis);
+            Answer::AttemptFailed { item, retry_ms }
+        };
+        self.tell_no_more(grant);
+        self.note_grant(grant, What::Released, None);
+        self.end(grant, events);
+        self.budget.allow_one();
+        self.wake(false, events);
+        Ok(answer)
+    }
+
+    /// Ends the timed state of an item. The caller must then call [`Self::wake`].
+    pub(super) fn item_due(&mut self, at: Ref<Item>) {
+        let item = self.items.at(at);
+        if item.state == ItemState::Failed {
+            return self.items.remove(at);
+        }
+        let (zone, channel) = (item.zone, item.channel.clone());
+        let turn = Origin::after(self.applied).packed();
+        self.items.change(at, |item| item.resume(turn));
+        self.mark_workers_of(zone, channel.as_bytes());
+    }
+
+    /// An item that an operator may retry or drop: one that no worker has, or is being offered.
+    pub(super) fn idle_item(
+        &self,
+        zone: ZoneId,
+        queue: &Key,
+        id: ItemId,
+    ) -> Result<Ref<Item>, Refusal> {
+        let found = self.items.named(zone, &id);
+        let found = found.filter(|at| self.items.at(*at).channel.queue() == queue.queue());
+        let at = found.ok_or(Refusal::NoSuchItem)?;
+        let channel = self.items.at(at).channel.as_bytes();
+        let lock = self.locks.get(zone, channel);
+        let is_offered = lock.is_some_and(|it| self.queues.of(it).is_some_and(|it| it.offered > 0));
+        let is_next = is_offered && self.items.first_of(zone, channel) == Some(at);
+        if is_next || self.items.at(at).state == ItemState::Taken {
+            return Err(Refusal::ItemTaken);
+        }
+        Ok(at)
+    }
+
+    /// Lets an item wait for a worker at once, with all of its attempts.
+    pub(super) fn retry_item(
+        &mut self,
+        (origin, zone): (Origin, ZoneId),
+        (queue, item): (&Key, ItemId),
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        let at = self.idle_item(zone, queue, item)?;
+        self.items.change(at, |item| {
+            item.resume(origin.packed());
+            item.attempts = 0;
+        });
+        self.serve_workers_of(zone, &self.items.at(at).channel.clone(), events);
+        Ok(Answer::ItemRetried { item })
+    }
+
+    /// Removes an item that no worker has.
+    pub(super) fn drop_item(
+        &mut self,
+        zone: ZoneId,
+        (queue, item): (&Key, ItemId),
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        let at = self.idle_item(zone, queue, item)?;
+        let channel = self.items.at(at).channel.clone();
+        self.items.remove(at);
+        self.serve_workers_of(zone, &channel, events);
+        Ok(Answer::ItemDropped { item })
+    }
+}
+
+impl Item {
+    /// Takes the data and the settings of a later push. The item keeps its number and its position,
+    /// and is never postponed: otherwise frequent updates would keep it waiting for ever.
+    fn update(&mut self, new: Self) {
+        if new.state == ItemState::Waiting {
+            self.resume(new.turn);
+        }
+        *self = Self {
+            id: self.id,
+            channel: self.channel.clone(),
+            since: self.since,
+            turn: self.turn,
+            state: self.state,
+            until: self.until.min(new.until),
+            ..new
+        };
+    }
+}

@@ -1,0 +1,113 @@
+//! What a worker asks for, and its form as the key of a lock.
+
+use crate::machine::command::Mode;
+use crate::machine::key::{
+    Key, KeyError, KeyKind, QUEUE_NAME, SELECTOR_NAME, TAKE_NAME, TOLERATES_NAME, Value,
+    check_name, text_in,
+};
+use crate::machine::parts::Parts;
+use crate::machine::selector::Selector;
+use crate::machine::tags::Tags;
+use alloc::string::ToString;
+
+/// The order in which a worker gets the ready channels of a queue.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub enum ChannelOrder {
+    /// The channel whose next item has waited longest.
+    #[default]
+    Oldest,
+    /// Each channel in turn, however many items it has.
+    RoundRobin,
+    /// Any channel.
+    Random,
+    /// The channel whose next item has the highest priority, and among those the oldest.
+    Priority,
+}
+
+impl ChannelOrder {
+    /// All orders.
+    pub const ALL: [Self; 4] = [Self::Oldest, Self::RoundRobin, Self::Random, Self::Priority];
+
+    /// The name in keys, in requests and on the command line.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Oldest => "oldest",
+            Self::RoundRobin => "round-robin",
+            Self::Random => "random",
+            Self::Priority => "priority",
+        }
+    }
+
+    /// The order with this name.
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|order| order.name() == name)
+    }
+}
+
+impl Parts {
+    /// The claim for the next item of a work queue, from the channels that `selector` matches. Its
+    /// grant holds the item's channel.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a queue cannot have this name.
+    pub fn next_item(
+        queue: &str,
+        selector: Option<&Selector>,
+        order: ChannelOrder,
+    ) -> Result<Self, KeyError> {
+        let order = Value::String(order.name().into());
+        let mut key = Key::channel(queue, None)?.with(TAKE_NAME, order)?;
+        if let Some(selector) = selector {
+            key = key.with(SELECTOR_NAME, Value::String(selector.to_string()))?;
+        }
+        Ok(Self::one(key, Mode::Exclusive))
+    }
+
+    /// Whether this is a claim for an item of a work queue.
+    pub fn is_for_item(&self) -> bool {
+        self.first().key.kind() == KeyKind::Workers
+    }
+}
+
+/// The channels that a worker accepts, and their order. Workers that agree in all of it wait in one
+/// queue, so that the first of them can take whatever the others can.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(in crate::machine) struct Take {
+    pub(super) order: ChannelOrder,
+    pub(super) selector: Option<Selector>,
+    pub(super) tolerates: Tags,
+}
+
+impl Take {
+    /// Reads the key of a lock for which workers wait. `None` if it is not valid.
+    pub(in crate::machine) fn of(key: &Key) -> Option<Self> {
+        let selector = match key.value(SELECTOR_NAME) {
+            Some(Value::String(text)) => Some(Selector::parse(&text).ok()?),
+            other => other.map_or(Some(None), |_| None)?,
+        };
+        let tolerates = match key.value(TOLERATES_NAME) {
+            Some(Value::Bytes(bytes)) => Tags::parse(bytes.into()).ok()?,
+            other => other.map_or(Some(Tags::NONE), |_| None)?,
+        };
+        Some(Self {
+            order: ChannelOrder::named(text_in(key.as_bytes(), TAKE_NAME))?,
+            selector,
+            tolerates,
+        })
+    }
+
+    /// Checks the key that a worker claims.
+    pub(in crate::machine) fn check(key: &Key) -> Result<(), &'static str> {
+        let queue = key.without(TAKE_NAME);
+        let queue = queue.and_then(|rest| rest.without(SELECTOR_NAME));
+        if queue.is_none_or(|queue| queue.without(QUEUE_NAME).is_some()) {
+            return Err(
+                "a claim for an item has the pairs _queue, _take and _selector, and no others",
+            );
+        }
+        check_name(key.queue())?;
+        let what = "a claim for an item needs a known order in _take, and a valid selector";
+        Self::of(key).map(drop).ok_or(what)
+    }
+}

@@ -1,0 +1,133 @@
+//! Items and work queues, as queries show them.
+
+use super::{Item, ItemState};
+use crate::ids::{Fence, ItemId, ZoneId};
+use crate::machine::hold::millis;
+use crate::machine::key::{ITEM_NAME, Key, QUEUE_NAME, Value};
+use crate::machine::store::WorkQueue;
+use crate::machine::{Machine, u64_of};
+use crate::pairs::RawPair;
+use crate::time::ClusterTime;
+use alloc::string::{String, ToString};
+use bytes::Bytes;
+
+/// An item of a work queue.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct ItemView {
+    /// The number of the item. A push that replaces its data keeps it.
+    pub id: ItemId,
+    /// The lock of its channel: the channel's pairs, and `_queue`.
+    pub channel: Key,
+    /// The data.
+    pub data: Bytes,
+    /// What the item waits for.
+    pub state: ItemState,
+    /// The priority, from 0 to 9.
+    pub priority: u8,
+    /// The number of attempts so far, including the present one.
+    pub attempts: u32,
+    /// The most attempts. Zero means that the item is retried without end.
+    pub attempts_max: u32,
+    /// The time since the push, in milliseconds.
+    pub age_ms: u64,
+    /// The time until a delay ends, or until a failed item is removed, in milliseconds.
+    pub remaining_ms: Option<u64>,
+    /// The fence of the worker that has the item.
+    pub fence: Option<Fence>,
+    /// The name of that worker. Empty if there is none.
+    pub holder: Bytes,
+}
+
+impl ItemView {
+    /// The key after which the next page of a list begins.
+    pub fn cursor(&self) -> Key {
+        let key = self.channel.with(ITEM_NAME, Value::U64(self.id.get()));
+        key.unwrap_or_else(|_| self.channel.clone())
+    }
+}
+
+/// A work queue with items.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct QueueView {
+    /// The name of the queue.
+    pub name: String,
+    /// The items that wait, are delayed or will be retried.
+    pub depth: u64,
+    /// The channels whose next item waits for a worker.
+    pub ready: u64,
+    /// The items that workers have.
+    pub taken: u64,
+    /// The items whose attempts are used up.
+    pub failed: u64,
+    /// The bytes that count towards the queue's bound.
+    pub bytes: u64,
+    /// The workers that wait for an item.
+    pub workers: u64,
+    /// The age of the oldest item that has not failed, in milliseconds.
+    pub oldest_ms: Option<u64>,
+}
+
+impl QueueView {
+    /// The key after which the next page of a list begins.
+    pub fn cursor(&self) -> Key {
+        let name = RawPair::text(QUEUE_NAME, self.name.as_bytes());
+        Key::of_raw([name].into_iter()).unwrap_or_else(|| panic!("a pair makes a key"))
+    }
+}
+
+impl Machine {
+    /// The items of a work queue, in no particular order. It walks all items.
+    pub(crate) fn items_in(&self, zone: ZoneId, queue: &str) -> impl Iterator<Item = &Item> {
+        let all = self.items.iter().map(|(_, item)| item);
+        all.filter(move |item| item.zone == zone && item.channel.queue() == queue)
+    }
+
+    /// Describes an item, with times counted from `now`.
+    pub(crate) fn item_view(&self, item: &Item, now: ClusterTime) -> ItemView {
+        let is_taken = item.state == ItemState::Taken;
+        let lock = is_taken.then(|| self.locks.get(item.zone, item.channel.as_bytes()));
+        let worker = lock.flatten().and_then(|it| self.grants.holders(it).next());
+        let worker = worker.map(|(grant, _)| grant);
+        ItemView {
+            id: item.id,
+            channel: item.channel.clone(),
+            data: item.data.clone(),
+            state: item.state,
+            priority: item.priority,
+            attempts: item.attempts,
+            attempts_max: item.attempts_max,
+            age_ms: millis(now.since(item.since)),
+            remaining_ms: item.state.is_timed().then(|| millis(item.until.since(now))),
+            fence: worker.map(|grant| grant.fence),
+            holder: Bytes::copy_from_slice(worker.map_or(&[], |grant| self.holder_name(grant))),
+        }
+    }
+
+    /// The item that the grant with this fence has. `None` if it has none, or has ended.
+    pub fn item_taken(&self, zone: ZoneId, fence: Fence) -> Option<ItemView> {
+        let grant = self.grants.at(self.grant_under(zone, fence)?);
+        Some(self.item_view(self.items.at(self.item_of(grant)?), self.stamp))
+    }
+
+    /// The work queues of all zones, in no particular order, with times counted from `now`.
+    pub fn work_queues(&self, now: ClusterTime) -> impl Iterator<Item = (ZoneId, QueueView)> {
+        let all = self.items.queues();
+        all.map(move |queue| (queue.zone, self.queue_view(queue, now)))
+    }
+
+    fn queue_view(&self, queue: &WorkQueue, now: ClusterTime) -> QueueView {
+        let counts = queue.counts();
+        let workers = self.workers.of_queue(queue.zone, &queue.name);
+        let workers = workers.map(|(key, _)| self.waiting_for(queue.zone, key.as_bytes()));
+        QueueView {
+            name: queue.name.to_string(),
+            depth: u64_of(counts.items - counts.taken - counts.failed),
+            ready: u64_of(queue.ready()),
+            taken: u64_of(counts.taken),
+            failed: u64_of(counts.failed),
+            bytes: u64_of(counts.bytes),
+            workers: workers.map(u64::from).sum(),
+            oldest_ms: queue.oldest().map(|since| millis(now.since(since))),
+        }
+    }
+}
