@@ -236,10 +236,12 @@ fn resay(word: &ServerMessage) -> Option<ServerMessage> {
         ServerMessage::Decided {
             answer,
             token,
+            item,
             slot,
         } => Reply::Decided {
             answer,
             token,
+            item,
             slot,
             unheard: None,
         },
@@ -256,6 +258,16 @@ fn resay(word: &ServerMessage) -> Option<ServerMessage> {
         }
         ServerMessage::Position(ReadPoint { slot, stamp, .. }, place) => {
             Reply::Position { place, slot, stamp }
+        }
+        ServerMessage::Limits(ReadPoint { slot, stamp, .. }, page) => {
+            let page = Ok(page);
+            Reply::Limits { page, slot, stamp }
+        }
+        ServerMessage::Items(ReadPoint { slot, stamp, .. }, page) => {
+            Reply::Items { page, slot, stamp }
+        }
+        ServerMessage::Queues(ReadPoint { slot, stamp, .. }, page) => {
+            Reply::Queues { page, slot, stamp }
         }
         ServerMessage::Events { past, slot, stamp } => Reply::Events { past, slot, stamp },
         ServerMessage::SessionContents {

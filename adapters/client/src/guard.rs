@@ -204,6 +204,7 @@ impl Guard {
             answer,
             token,
             slot,
+            item: _,
         } = reply.word
         else {
             return Err(Error::Confused);

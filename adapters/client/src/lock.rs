@@ -208,6 +208,7 @@ impl LockRequest {
                 answer: Answer::Granted(grant),
                 token: Some(token),
                 slot,
+                item: _,
             },
             Some(news),
         ) = (reply.word, reply.news.pop())

@@ -138,23 +138,11 @@ impl Connections {
 
 /// Whether this is the last reply to its request.
 fn is_last(reply: &Reply) -> bool {
-    match reply {
-        Reply::Decided { answer, .. } => {
-            !matches!(answer, Answer::Queued { .. } | Answer::Offered { .. })
+    !matches!(
+        reply,
+        Reply::Decided {
+            answer: Answer::Queued { .. } | Answer::Offered { .. },
+            ..
         }
-        Reply::Resumed
-        | Reply::Config { .. }
-        | Reply::Lock { .. }
-        | Reply::Verdict { .. }
-        | Reply::Locks { .. }
-        | Reply::Events { .. }
-        | Reply::Position { .. }
-        | Reply::DryRun { .. }
-        | Reply::Sessions { .. }
-        | Reply::SessionContents { .. }
-        | Reply::Waiting { .. }
-        | Reply::Servers { .. }
-        | Reply::Me { .. }
-        | Reply::Failed(_) => true,
-    }
+    )
 }

@@ -315,6 +315,9 @@ const fn refusal(reply: &Reply) -> Option<Code> {
         | Reply::SessionContents {
             belongings: Err(refusal),
             ..
+        }
+        | Reply::Limits {
+            page: Err(refusal), ..
         } => Some(codes::of_refusal(refusal)),
         Reply::Failed(failure) => Some(codes::of_failure(failure)),
         Reply::Decided { .. }
@@ -329,6 +332,9 @@ const fn refusal(reply: &Reply) -> Option<Code> {
         | Reply::DryRun { .. }
         | Reply::Sessions { .. }
         | Reply::Waiting { .. }
+        | Reply::Limits { .. }
+        | Reply::Items { .. }
+        | Reply::Queues { .. }
         | Reply::Servers { .. }
         | Reply::Me { .. } => None,
     }

@@ -296,6 +296,7 @@ pub(crate) async fn decided(call: &mut Call<'_>) -> Result<Decided, Problem> {
 pub(crate) async fn heard(call: &mut Call<'_>) -> Result<(Answer, Option<Token>, Slot), Problem> {
     match call.reply().await {
         Ok(Reply::Decided {
+            item: _,
             answer,
             token,
             slot,
