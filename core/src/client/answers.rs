@@ -107,7 +107,7 @@ impl Client {
     }
 
     /// Releases a grant whose caller has given up the call.
-    fn granted_to_nobody(&mut self, ask: &Ask, (grant, token): (&Grant, Token)) {
+    fn release_unwanted(&mut self, ask: &Ask, (grant, token): (&Grant, Token)) {
         // A caller that gave up a conversion holds neither the old nor the new grant.
         if let Ask::Convert(convert) = ask {
             drop(self.lose(convert.fence, Loss::Converted));
@@ -176,7 +176,7 @@ impl Client {
                 | Purpose::Resume
                 | Purpose::KeepAlive
                 | Purpose::Renewal(_) => {
-                    self.granted_to_nobody(&pending.ask, (grant, token));
+                    self.release_unwanted(&pending.ask, (grant, token));
                 }
             },
             (Answer::SessionClosed { session }, _) => {

@@ -268,6 +268,7 @@ fn decided(answer: Answer, token: Option<Token>) -> Reply {
         token,
         slot: Slot::new(9),
         unheard: None,
+        item: None,
     }
 }
 

@@ -33,6 +33,7 @@ mod gate;
 mod history;
 mod hold;
 mod kill;
+mod limited;
 mod modes;
 mod once;
 mod quota;
@@ -47,6 +48,7 @@ mod unheard;
 mod users;
 mod wait;
 mod witness;
+mod work_queues;
 mod workload;
 
 /// A machine with a clock, and a server that numbers its commands.

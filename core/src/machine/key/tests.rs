@@ -271,8 +271,19 @@ fn what_is_not_canonical_says_where() {
     assert_eq!(wrong(b"\xc3\0\x01\x01"), at(0, "UTF-8"));
     assert_eq!(wrong(b"_path\0\x0b\0"), KeyError::Empty);
     assert_eq!(wrong(b"_path\0\x01\x01"), KeyError::Reserved);
-    assert_eq!(wrong(b"_other\0\x0bx\0"), KeyError::Reserved);
+    assert_eq!(wrong(b"_pairs\0\x0bx\0"), KeyError::Reserved);
     assert_eq!(wrong(b"_path\0\x0bx\0a\0\x01\x01"), KeyError::Reserved);
+}
+
+#[test]
+fn reserved_pairs_do_not_count_as_pairs() {
+    let many = |count| {
+        let pairs = (0..count).map(|n| std::format!("n{n}=1u8, "));
+        Key::from_pair_list(&(pairs.collect::<String>() + "_own=1u8"))
+    };
+    let most = many(64).unwrap();
+    assert_eq!(Key::parse(most.bytes().clone()), Ok(most));
+    assert_eq!(many(65), Err(KeyError::TooManyPairs { count: 65 }));
 }
 
 #[test]
@@ -301,7 +312,7 @@ fn each_pair_is_a_lock_of_its_own() {
     }
     let path = Key::from_path("deploy/prod").unwrap();
     assert_eq!(path.each_pair(), Err(KeyError::NoPairs));
-    for odd in ["{_:=1u8}", "{_:a=1u8, b=2u8}", "{_a=1u8}"] {
+    for odd in ["{_:=1u8}", "{_:a=1u8, b=2u8}", "{_pairs=1u8}"] {
         assert_eq!(Key::from_text(odd), Err(KeyError::Reserved), "{odd}");
     }
 }

@@ -130,7 +130,9 @@ pub(crate) fn pair_list(
             Some(_) | None => {
                 reader.take('=', "=")?;
                 reader.spaces();
-                reader.value()?
+                let wrong = reader.wrong("a value that is not an empty byte string");
+                let value = Some(reader.value()?).filter(|value| Some(value) != bare);
+                value.ok_or(wrong)?
             }
         };
         pairs.push((name, value));

@@ -108,7 +108,7 @@ fn what_is_no_selector_is_told_with_its_place() {
         ("a:u7", "at byte 2: expected a type, such as u8 or string"),
         ("_pairs=x", "at byte 7: expected a number of pairs"),
         (
-            "_own=1u8",
+            "\"_:own\"=1u8",
             "at byte 0: names that begin with _ are reserved",
         ),
         ("a=NaNf64", "at byte 2: a value is not a number"),

@@ -73,6 +73,13 @@ fn is_done(answer: &Answer, ends: &[Blocker], lost: &BTreeSet<Fence>, served: us
         | Answer::Resized { .. }
         | Answer::Written { .. }
         | Answer::Passed { .. }
+        | Answer::LimitSet { .. }
+        | Answer::LimitRemoved { .. }
+        | Answer::Pushed { .. }
+        | Answer::Completed { .. }
+        | Answer::AttemptFailed { .. }
+        | Answer::ItemRetried { .. }
+        | Answer::ItemDropped { .. }
         | Answer::Configured { .. } => {
             let are_all = ends.len() < BLOCKERS_SHOWN_MAX; // a dry run names only some of many
             ends.is_subset(lost) && (!are_all || lost.len() <= ends.len() + served)

@@ -28,7 +28,6 @@ pub(super) fn limits() -> impl Strategy<Value = Limits> {
     let tiny = tiny.prop_map(
         |(expiry_batch, locks, tickets, sessions, answers, window, zones, entries, taken)| Limits {
             expiry_batch,
-            overdue_batch: Limits::default().overdue_batch,
             locks,
             tickets,
             sessions,
@@ -39,10 +38,10 @@ pub(super) fn limits() -> impl Strategy<Value = Limits> {
             taken,
             deadlock_visits: DEADLOCK_VISITS_MAX,
             zones,
-            history: Limits::default().history,
             snapshot_bytes: 600,
             snapshot_entry_bytes_min: 100,
             snapshot_chunk_bytes: 64,
+            ..Limits::default()
         },
     );
     let few_at_once = (1..4usize).prop_map(|expiry_batch| Limits {

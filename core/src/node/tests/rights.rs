@@ -17,6 +17,7 @@ mod cut_off;
 mod guesses;
 mod logged;
 mod quota;
+mod reserved;
 mod waiting;
 
 const YEAR_MS: u64 = 365 * 24 * 3_600_000;
@@ -234,7 +235,8 @@ fn samples(lock: &str) -> Vec<Ask> {
     ];
     let reads = queries(lock).into_iter();
     let reads = reads.flat_map(|query| [true, false].map(|stale| query.clone().ask(stale)));
-    asks.into_iter().chain(others(lock)).chain(reads).collect()
+    let asks = asks.into_iter().chain(others(lock)).chain(reads);
+    asks.chain(reserved::samples(&key(), &proof())).collect()
 }
 
 /// The verbs that allow a request about a lock under `deploy/`, and whether a rule must name that
@@ -251,11 +253,14 @@ fn allowed(ask: &Ask) -> (&'static [Verb], bool) {
         | Ask::Convert(_)
         | Ask::Resize { .. }
         | Ask::Write { .. }
+        | Ask::Push { .. }
         | Ask::Pass { .. } => (LOCK, true),
+        Ask::Complete { .. } | Ask::FailAttempt { .. } => (ANY, false),
+        Ask::SetLimit { .. } | Ask::RemoveLimit { .. } => (ADMIN, false),
         Ask::Cancel { .. } | Ask::OpenSession { .. } | Ask::KeepAlive { .. } => (LOCK, false),
         Ask::Release { .. } | Ask::Resume { .. } | Ask::CloseSession { .. } => (ANY, false),
         Ask::Servers | Ask::Me => (ANY, false),
-        Ask::Force(_) => (FORCE, true),
+        Ask::Force(_) | Ask::RetryItem { .. } | Ask::DropItem { .. } => (FORCE, true),
         Ask::Kill(_) => (FORCE, false),
         Ask::Admin(_) | Ask::Elsewhere { .. } => (ADMIN, false),
         Ask::Explain { ask, .. } => allowed(ask),
@@ -264,6 +269,9 @@ fn allowed(ask: &Ask) -> (&'static [Verb], bool) {
             Query::Config | Query::Explain(_) => (ADMIN, false),
             Query::Inspect { .. } | Query::Verify(_) | Query::Events(_) => (ANY, true),
             Query::List(_)
+            | Query::Limits(_)
+            | Query::Items(_)
+            | Query::Queues(_)
             | Query::Position { .. }
             | Query::Sessions(_)
             | Query::SessionContents { .. }
@@ -289,7 +297,7 @@ fn kinds(asks: &[Ask]) -> usize {
 #[test]
 fn every_command_is_allowed_to_those_who_have_the_right_and_to_no_others() {
     let mut world = world();
-    assert_eq!(kinds(&samples("deploy/prod")), 39, "each command is tried");
+    assert_eq!(kinds(&samples("deploy/prod")), 49, "each command is tried");
     for lock in ["deploy/prod", "billing/7"] {
         for ask in samples(lock) {
             let (verbs, names_lock) = allowed(&ask);

@@ -23,6 +23,7 @@ mod past;
 mod requests;
 mod users;
 mod views;
+mod work;
 
 fn config() -> Config {
     let member = |node: u64| Member {

@@ -34,6 +34,7 @@ fn decided(answer: Answer, token: Option<Token>) -> Reply {
         token,
         slot,
         unheard: None,
+        item: None,
     }
 }
 
@@ -261,7 +262,7 @@ fn had_as(reply: Reply) -> ServerMessage {
     }
 }
 
-fn heard_as(reply: Reply, is_stale: bool) -> ServerMessage {
+pub(super) fn heard_as(reply: Reply, is_stale: bool) -> ServerMessage {
     let at = |slot, stamp| ReadPoint {
         slot,
         stamp,
@@ -271,17 +272,19 @@ fn heard_as(reply: Reply, is_stale: bool) -> ServerMessage {
         Reply::Decided {
             answer,
             token,
+            item,
             slot,
             unheard: _,
         } => ServerMessage::Decided {
             answer,
             token,
+            item,
             slot,
         },
         Reply::Resumed => ServerMessage::Resumed { session: SESSION },
         Reply::SessionContents { .. } => had_as(reply),
         Reply::Config { .. } | Reply::Sessions { .. } | Reply::Waiting { .. } => {
-            panic!("nobody asks for it here")
+            panic!("only HTTP asks for it")
         }
         Reply::Lock { view, slot, stamp } => ServerMessage::Lock(at(slot, stamp), view),
         Reply::Verdict {
@@ -290,6 +293,11 @@ fn heard_as(reply: Reply, is_stale: bool) -> ServerMessage {
             stamp,
         } => ServerMessage::Verdict(at(slot, stamp), verdict),
         Reply::Locks { page, slot, stamp } => ServerMessage::Locks(at(slot, stamp), page),
+        Reply::Limits { page, slot, stamp } => {
+            ServerMessage::Limits(at(slot, stamp), page.unwrap())
+        }
+        Reply::Items { page, slot, stamp } => ServerMessage::Items(at(slot, stamp), page),
+        Reply::Queues { page, slot, stamp } => ServerMessage::Queues(at(slot, stamp), page),
         Reply::Position { place, slot, stamp } => ServerMessage::Position(at(slot, stamp), place),
         Reply::DryRun {
             forecast,

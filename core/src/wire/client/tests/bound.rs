@@ -42,6 +42,7 @@ fn granted(edge: &mut ServerConnection, asked: &Asked) -> Token {
         token: Some(PLAIN),
         slot: Slot::new(3),
         unheard: None,
+        item: None,
     };
     let mut out = BytesMut::new();
     assert!(edge.reply(&config(), asked.number, &reply, &mut out));

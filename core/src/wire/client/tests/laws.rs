@@ -365,6 +365,7 @@ fn a_connection_has_at_most_64_sessions() {
             token: None,
             slot: Slot::new(1),
             unheard: None,
+            item: None,
         };
         edge.reply(&config(), asked[0].number, &reply, &mut out);
     }

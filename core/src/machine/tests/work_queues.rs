@@ -1,0 +1,684 @@
+//! Work queues: items in channels, and their workers.
+
+use super::limited::{give_back, offers, pairs, set};
+use super::*;
+use crate::config::Reach;
+use crate::ids::ItemId;
+use crate::limits::FAILED_KEPT;
+use crate::machine::answer::Table;
+use crate::machine::command::Write;
+use crate::machine::work_queue::{ChannelOrder, ItemState, ItemView};
+use crate::query::{self, ItemQuery, Paging, Selector};
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::{String, ToString};
+
+fn channel(name: &str) -> Key {
+    Key::channel("q", Some(&pairs(&format!("name=\"{name}\"")))).unwrap()
+}
+
+fn queue() -> Key {
+    Key::channel("q", None).unwrap()
+}
+
+/// The options of a push.
+#[derive(Clone, Copy, Default)]
+struct How {
+    replace: bool,
+    delay_ms: u64,
+    priority: u8,
+    attempts: u32,
+    retries_last: bool,
+}
+
+fn replacing() -> How {
+    How {
+        replace: true,
+        ..How::default()
+    }
+}
+
+fn push(name: &str, data: &str, how: How) -> Operation {
+    let How {
+        replace,
+        delay_ms,
+        priority,
+        attempts,
+        retries_last,
+    } = how;
+    let (channel, data) = (channel(name), Bytes::copy_from_slice(data.as_bytes()));
+    Operation::Push {
+        channel,
+        data,
+        replace,
+        delay_ms,
+        priority,
+        attempts,
+        retries_last,
+    }
+}
+
+fn worker(selector: &str, order: ChannelOrder, wait_ms: u64) -> Acquire {
+    let parts = Parts::next_item("q", Selector::parse(selector).ok().as_ref(), order);
+    Acquire {
+        wait_ms,
+        ..Acquire::of(parts.unwrap(), LEASE)
+    }
+}
+
+fn take() -> Operation {
+    Operation::Acquire(worker("", ChannelOrder::Oldest, 0))
+}
+
+fn wait(selector: &str) -> Operation {
+    Operation::Acquire(worker(selector, ChannelOrder::Oldest, 3_600_000))
+}
+
+fn done(grant: &Granted) -> Operation {
+    let (key, fence) = (grant.key().clone(), grant.fence);
+    Operation::Complete { key, fence }
+}
+
+fn fail(grant: &Granted) -> Operation {
+    let (key, fence) = (grant.key().clone(), grant.fence);
+    Operation::FailAttempt { key, fence }
+}
+
+impl World {
+    fn push(&mut self, name: &str, data: &str, how: How) -> ItemId {
+        match self.ask(Client::None, push(name, data, how)) {
+            Answer::Pushed { item, .. } => item,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    /// Pushes an item for each name. Its first letter is its channel.
+    fn push_all(&mut self, names: &[&str]) {
+        for name in names {
+            self.push(&name[..1], name, How::default());
+        }
+    }
+
+    fn data_of(&self, grant: &Granted) -> String {
+        let item = self.machine.item_taken(ZoneId::new(0), grant.fence);
+        String::from_utf8(item.unwrap().data.into()).unwrap()
+    }
+
+    fn take(&mut self, data: &str) -> Granted {
+        let grant = self.granted(Client::None, take());
+        assert_eq!(self.data_of(&grant), data);
+        grant
+    }
+
+    fn is_idle(&mut self) -> bool {
+        self.refusal_of(take()) == Refusal::NoItem
+    }
+
+    /// Takes and completes all ready items. Returns their data.
+    fn drain(&mut self, order: ChannelOrder) -> Vec<String> {
+        let mut all = Vec::new();
+        let next = || Operation::Acquire(worker("", order, 0));
+        while let Answer::Granted(grant) = self.ask(Client::None, next()) {
+            all.push(self.data_of(&grant));
+            self.ask(Client::None, done(&grant));
+            self.restart();
+        }
+        all
+    }
+
+    fn items(&self, state: Option<ItemState>, paging: Paging) -> Vec<ItemView> {
+        let query = ItemQuery {
+            queue: queue(),
+            state,
+            paging,
+        };
+        let now = self.machine.stamp();
+        query::items(&self.machine, (ZoneId::new(0), &query), &Reach::ALL, now).rows
+    }
+
+    fn retry_ms(&mut self, grant: &Granted) -> Option<u64> {
+        match self.ask(Client::None, fail(grant)) {
+            Answer::AttemptFailed { retry_ms, .. } => retry_ms,
+            other => panic!("{other:?}"),
+        }
+    }
+}
+
+#[test]
+fn a_channel_has_one_worker_at_a_time_and_keeps_its_order() {
+    let mut world = World::new();
+    world.push_all(&["a1", "a2", "b1"]);
+    let (first, other) = (world.take("a1"), world.take("b1"));
+    assert_eq!(first.key(), &channel("a"));
+    assert!(world.is_idle());
+    world.restart();
+    world.ask(Client::None, done(&first));
+    assert_eq!(world.refusal_of(done(&first)), Refusal::NotHeld);
+    let second = world.take("a2");
+    assert!(second.fence > first.fence);
+    for grant in [second, other] {
+        world.ask(Client::None, done(&grant));
+    }
+    assert_eq!(world.machine.work_queues(ClusterTime::ZERO).count(), 0);
+    assert_eq!(world.machine.locks_len(), 0);
+}
+
+#[test]
+fn retries_of_a_push_a_take_and_a_report_happen_once() {
+    let mut world = World::new();
+    let pushed = world.ask(key(1), push("a", "a1", How::default()));
+    world.push_all(&["b1"]);
+    let grant = world.granted(key(2), take());
+    world.restart();
+    assert_eq!(world.ask(key(1), push("a", "a1", How::default())), pushed);
+    assert_eq!(world.granted(key(2), take()).fence, grant.fence);
+    let completed = world.ask(key(3), done(&grant));
+    world.restart();
+    assert_eq!(world.ask(key(3), done(&grant)), completed);
+    assert_eq!(world.drain(ChannelOrder::Oldest), ["b1"]);
+}
+
+#[test]
+fn the_pause_after_a_failure_doubles_up_to_five_minutes_and_holds_the_channel() {
+    let mut world = World::new();
+    world.push_all(&["a1", "a2"]);
+    for seconds in [1, 2, 4, 8, 16, 32, 64, 128, 256]
+        .into_iter()
+        .chain([300; 30])
+    {
+        let grant = world.take("a1");
+        assert_eq!(world.retry_ms(&grant), Some(seconds * 1000));
+        world.pass(seconds * 1000 - 1);
+        assert!(world.is_idle());
+        world.pass(1);
+    }
+}
+
+#[test]
+fn an_item_that_is_retried_at_the_back_lets_the_others_go_first() {
+    let mut world = World::new();
+    world.push(
+        "a",
+        "a1",
+        How {
+            retries_last: true,
+            ..How::default()
+        },
+    );
+    let grant = world.take("a1");
+    world.retry_ms(&grant);
+    world.push_all(&["a2"]);
+    world.pass(1000);
+    world.push_all(&["a3"]);
+    assert_eq!(world.drain(ChannelOrder::Oldest), ["a2", "a1", "a3"]);
+}
+
+#[test]
+fn a_lost_lease_is_a_failed_attempt_and_a_release_is_none() {
+    let mut world = World::new();
+    let item = world.push(
+        "a",
+        "a1",
+        How {
+            attempts: 2,
+            ..How::default()
+        },
+    );
+    for _ in 0..3 {
+        let grant = world.take("a1");
+        world.ask(Client::None, give_back(&grant));
+    }
+    let lost = world.take("a1");
+    world.pass(10_000);
+    assert_eq!(world.refusal_of(done(&lost)), Refusal::NotHeld);
+    assert!(world.is_idle());
+    world.pass(1000);
+    let last = world.take("a1");
+    assert_eq!(world.retry_ms(&last), None);
+    world.restart();
+    let failed = world.items(Some(ItemState::Failed), Paging::default());
+    assert_eq!((failed[0].id, failed[0].attempts), (item, 2));
+    world.ask(
+        Client::None,
+        Operation::RetryItem {
+            queue: queue(),
+            item,
+        },
+    );
+    let again = world.take("a1");
+    assert_eq!(world.retry_ms(&again), Some(1000));
+}
+
+#[test]
+fn a_failed_item_leaves_its_channel_and_is_kept_for_seven_days() {
+    let mut world = World::new();
+    world.push(
+        "a",
+        "a1",
+        How {
+            attempts: 1,
+            ..How::default()
+        },
+    );
+    world.push_all(&["a2"]);
+    let grant = world.take("a1");
+    world.retry_ms(&grant);
+    assert_eq!(world.drain(ChannelOrder::Oldest), ["a2"]);
+    world.pass(FAILED_KEPT.as_millis() as u64 - 1);
+    assert_eq!(world.items(None, Paging::default()).len(), 1);
+    world.pass(1);
+    assert_eq!(world.items(None, Paging::default()), []);
+}
+
+#[test]
+fn a_lock_delay_keeps_the_channel_of_a_lost_worker_closed() {
+    let mut world = World::new();
+    world.push_all(&["a1"]);
+    world.granted(Client::None, delayed(5000, take()));
+    let (ticket, _) = world.queued(Client::None, wait(""));
+    world.pass(10_000);
+    world.restart();
+    assert_eq!(offers(&world.pass(4999)), []);
+    assert_eq!(offers(&world.pass(1)), [ticket]);
+}
+
+#[test]
+fn a_push_replaces_the_item_that_waits_and_succeeds_the_one_that_is_taken() {
+    let mut world = World::new();
+    let item = world.push("a", "v1", replacing());
+    world.push_all(&["b1"]);
+    assert_eq!(world.push("a", "v2", replacing()), item);
+    let grant = world.take("v2");
+    let successor = world.push("a", "v3", replacing());
+    assert_ne!(successor, item);
+    assert_eq!(world.push("a", "v4", replacing()), successor);
+    world.restart();
+    assert_eq!(world.retry_ms(&grant), Some(0), "old data is not retried");
+    assert_eq!(world.drain(ChannelOrder::Oldest), ["b1", "v4"]);
+}
+
+#[test]
+fn a_replacement_ends_a_pause_and_never_begins_one() {
+    let mut world = World::new();
+    let later = |delay_ms| How {
+        delay_ms,
+        ..replacing()
+    };
+    world.push("a", "v1", later(1000));
+    world.push("a", "v2", later(9000));
+    assert!(world.is_idle());
+    world.pass(1000);
+    world.push("a", "v3", later(9000));
+    let grant = world.take("v3");
+    world.retry_ms(&grant);
+    world.push("a", "v4", replacing());
+    let grant = world.take("v4");
+    assert_eq!(world.retry_ms(&grant), Some(1000), "attempts begin again");
+}
+
+#[test]
+fn workers_choose_the_order_among_channels() {
+    let drained = |order| {
+        let mut world = World::new();
+        world.push_all(&["a1", "a2", "a3", "b1", "b2", "b3"]);
+        world.push(
+            "c",
+            "c1",
+            How {
+                priority: 5,
+                ..How::default()
+            },
+        );
+        world.drain(order)
+    };
+    assert_eq!(drained(ChannelOrder::Oldest).concat(), "a1a2a3b1b2b3c1");
+    assert_eq!(drained(ChannelOrder::Priority).concat(), "c1a1a2a3b1b2b3");
+    let rounds: String = drained(ChannelOrder::RoundRobin)
+        .iter()
+        .map(|it| &it[1..])
+        .collect();
+    assert_eq!(rounds, "1112233");
+}
+
+#[test]
+fn the_random_order_favours_no_channel() {
+    let mut world = World::new();
+    world.push_all(&["a", "b", "c"]);
+    let mut taken = String::new();
+    for _ in 0..300 {
+        let random = Operation::Acquire(worker("", ChannelOrder::Random, 0));
+        let grant = world.granted(Client::None, random);
+        taken += &world.data_of(&grant);
+        world.ask(Client::None, give_back(&grant));
+    }
+    for name in ['a', 'b', 'c'] {
+        assert!((70..130).contains(&taken.matches(name).count()), "{taken}");
+    }
+}
+
+#[test]
+fn the_first_waiting_worker_that_accepts_a_channel_gets_it() {
+    let mut world = World::new();
+    let selectors = [r#"name="z""#, r#"name>="a""#, "", ""];
+    let tickets = selectors.map(|selector| world.queued(Client::None, wait(selector)).0);
+    world.restart();
+    let (_, events) = world.told(Client::None, push("a", "a1", How::default()));
+    assert_eq!(offers(&events), [tickets[1]]);
+    world.push_all(&["a2"]);
+    let grant = world.confirmed(tickets[1]);
+    assert_eq!(
+        offers(&world.told(Client::None, done(&grant)).1),
+        [tickets[2]]
+    );
+    world.push(
+        "b",
+        "b1",
+        How {
+            delay_ms: 10,
+            ..How::default()
+        },
+    );
+    assert_eq!(offers(&world.pass(10)), [tickets[3]]);
+    let view = world
+        .machine
+        .work_queues(ClusterTime::ZERO)
+        .next()
+        .unwrap()
+        .1;
+    assert_eq!((view.depth, view.workers), (2, 1));
+}
+
+#[test]
+fn an_item_that_was_offered_to_an_absent_worker_goes_to_the_next_one() {
+    let mut world = World::new();
+    let (absent, _) = world.queued(key(1), wait(""));
+    world.node = 2;
+    let (next, _) = world.queued(key(2), wait(""));
+    let (answer, events) = world.told(Client::None, push("a", "a1", How::default()));
+    assert_eq!(offers(&events), [absent]);
+    let Answer::Pushed { item, .. } = answer else {
+        panic!("{answer:?}");
+    };
+    let drop = Operation::DropItem {
+        queue: queue(),
+        item,
+    };
+    assert_eq!(world.refusal_of(drop.clone()), Refusal::ItemTaken);
+    world.restart();
+    assert_eq!(offers(&world.pass(OFFER_MS)), [next]);
+    let grant = world.confirmed(next);
+    assert_eq!(
+        world
+            .machine
+            .item_taken(ZoneId::new(0), grant.fence)
+            .unwrap()
+            .attempts,
+        1
+    );
+    assert_eq!(world.refusal_of(drop), Refusal::ItemTaken);
+    world.node = 1;
+    assert!(matches!(world.ask(key(1), wait("")), Answer::Queued { .. }));
+}
+
+#[test]
+fn a_wait_without_an_item_says_so() {
+    let mut world = World::new();
+    let (ticket, _) = world.queued(Client::None, wait(""));
+    let refused = Answer::Refused(Refusal::NoItem);
+    assert_eq!(ends(&world.pass(3_600_000)), [(ticket, refused)]);
+    assert!(world.machine.workers.is_empty());
+}
+
+#[test]
+fn a_tainted_channel_waits_for_a_worker_that_tolerates_it_or_for_the_end_of_the_taint() {
+    let mut world = World::new();
+    let taints = Tags::from_text("{gpu=1u8}").unwrap();
+    let taint = |name, taints: &Tags| {
+        let taints = Some(taints.clone());
+        Operation::Write(Write {
+            taints,
+            ..Write::on(channel(name))
+        })
+    };
+    for name in ["a", "b"] {
+        world.ask(Client::None, taint(name, &taints));
+    }
+    let (plain, _) = world.queued(Client::None, wait(""));
+    let tolerant = Acquire {
+        tolerates: taints,
+        ..worker("", ChannelOrder::Oldest, 9000)
+    };
+    let (tolerant, _) = world.queued(Client::None, Operation::Acquire(tolerant));
+    world.restart();
+    let (_, events) = world.told(Client::None, push("a", "a1", How::default()));
+    assert_eq!(offers(&events), [tolerant]);
+    world.push_all(&["b1"]);
+    assert_eq!(
+        offers(&world.told(Client::None, taint("b", &Tags::NONE)).1),
+        [plain]
+    );
+}
+
+#[test]
+fn limits_hold_for_the_items_of_a_queue() {
+    let mut world = World::new();
+    world.limit("pool", r#"_queue="q""#, 2);
+    world.limit("not-b", r#"name="b""#, 0);
+    world.push_all(&["a", "b", "c", "d"]);
+    let (first, _) = (world.take("a"), world.take("c"));
+    let [next, last] = [(); 2].map(|()| world.queued(Client::None, wait("")).0);
+    assert_eq!(offers(&world.told(Client::None, done(&first)).1), [next]);
+    let grant = world.confirmed(next);
+    assert_eq!(world.data_of(&grant), "d");
+    world.limit("not-b", r#"name="b""#, 1);
+    let (_, events) = world.told(Client::None, set("pool/b", r#"name="b""#, Some(1)));
+    assert_eq!(offers(&events), [last]);
+}
+
+#[test]
+fn a_permit_that_another_claim_gives_back_wakes_a_worker() {
+    let mut world = World::new();
+    world.limit("per-name", "name", 1);
+    let key = pairs(r#"name="a""#).limited(1).unwrap();
+    let job = Operation::Acquire(Acquire::of(Parts::one(key, Shared), LEASE));
+    let job = world.granted(Client::None, job);
+    world.push_all(&["a1"]);
+    let (ticket, _) = world.queued(Client::None, wait(""));
+    assert_eq!(
+        offers(&world.told(Client::None, give_back(&job)).1),
+        [ticket]
+    );
+}
+
+#[test]
+fn only_a_worker_holds_a_channel() {
+    let mut world = World::new();
+    world.push_all(&["a1"]);
+    let grant = world.take("a1");
+    let (fence, parts, wait_ms) = (grant.fence, Parts::one(channel("a"), Shared), 0);
+    let item = ItemId::new(1);
+    let invalid = [
+        Operation::Acquire(Acquire::of(parts.clone(), LEASE)),
+        Operation::Convert(Convert {
+            fence,
+            parts,
+            wait_ms,
+        }),
+        Operation::DropItem {
+            queue: channel("a"),
+            item,
+        },
+        push("a", &"x".repeat(16 * 1024 + 1), How::default()),
+        push(&"x".repeat(1024), "", How::default()),
+    ];
+    for operation in invalid {
+        assert!(matches!(
+            world.refusal_of(operation),
+            Refusal::Invalid { .. }
+        ));
+    }
+    let plain = world.granted(Client::None, lease("a"));
+    assert_eq!(world.refusal_of(done(&plain)), Refusal::NoSuchItem);
+    let item = world.push("b", "b1", How::default());
+    let queue = Key::channel("other", None).unwrap();
+    assert_eq!(
+        world.refusal_of(Operation::DropItem { queue, item }),
+        Refusal::NoSuchItem
+    );
+}
+
+#[test]
+fn a_full_queue_refuses_a_push_and_still_takes_a_replacement() {
+    let refused = |limits: Limits| {
+        let mut world = World::with_limits(limits);
+        world.push_all(&["a1"]);
+        world.push("a", "a2", replacing());
+        world
+            .refusal_of(push("b", "b1", How::default()))
+            .to_string()
+    };
+    let limits = Limits::default();
+    assert!(
+        refused(Limits {
+            queue_items: 1,
+            ..limits
+        })
+        .ends_with("items in this queue")
+    );
+    assert!(
+        refused(Limits {
+            queue_bytes: 600,
+            ..limits
+        })
+        .ends_with("bytes in this queue")
+    );
+    assert!(
+        refused(Limits {
+            item_bytes: 600,
+            ..limits
+        })
+        .ends_with("bytes in its queues")
+    );
+    let mut world = World::with_limits(Limits {
+        selectors: 1,
+        ..limits
+    });
+    world.queued(Client::None, wait(""));
+    world.queued(Client::None, wait(""));
+    let what = Table::Selectors;
+    assert_eq!(world.refusal_of(wait("a=any")), Refusal::Quota { what });
+}
+
+#[test]
+fn an_entry_makes_a_bounded_number_of_searches() {
+    let mut world = World::with_limits(Limits {
+        deadlock_visits: 1,
+        ..Limits::default()
+    });
+    for number in 0..64 {
+        world.push(&number.to_string(), "", How::default());
+    }
+    let none = Operation::Acquire(worker("none=any", ChannelOrder::Oldest, 0));
+    let events = world.batch(&[(Client::None, none.clone()), (Client::None, none)]);
+    let outdated = Answer::Refused(Refusal::Outdated);
+    assert!(matches!(&events[1], Event::Answered { answer, .. } if *answer == outdated));
+}
+
+#[test]
+fn pages_of_items_have_each_item_once() {
+    let mut world = World::new();
+    world.push_all(&["b1", "a1", "b2", "a2", "c1"]);
+    for (order, expected) in [
+        ("", "b1a1b2a2"),
+        ("-name", "b1b2a1a2"),
+        ("name", "a1a2b1b2"),
+    ] {
+        let mut paging = Paging {
+            selector: Selector::parse(r#"name<"c""#).ok(),
+            order: query::Order::parse(order).unwrap(),
+            after: None,
+            limit: 1,
+        };
+        let (mut all, mut ids) = (Vec::new(), BTreeSet::new());
+        while let Some(item) = world.items(None, paging.clone()).pop() {
+            assert!(ids.insert(item.id));
+            all.extend_from_slice(&item.data);
+            paging.after = Some(item.cursor());
+        }
+        assert_eq!(all, expected.as_bytes());
+    }
+}
+
+/// The bytes of the log and of snapshots never change.
+#[test]
+fn limits_and_items_have_golden_bytes() {
+    let mut world = World::new();
+    let mut lines = String::new();
+    let mut line = |name: &str, bytes: &[u8]| {
+        let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+        lines += &format!("{name} {hex}\n");
+    };
+    let how = How {
+        replace: true,
+        delay_ms: 300,
+        priority: 2,
+        attempts: 3,
+        retries_last: true,
+    };
+    let (item, fence) = (ItemId::new(5), Fence::new(6));
+    let operations = [
+        ("set_limit", set("pool", "_queue, name", Some(1))),
+        (
+            "remove_limit",
+            Operation::RemoveLimit { name: "x/y".into() },
+        ),
+        ("push", push("a", "a1", how)),
+        ("push_plain", push("b", "b1", How::default())),
+        (
+            "take",
+            Operation::Acquire(worker("", ChannelOrder::RoundRobin, 0)),
+        ),
+        ("wait", wait("name=any")),
+        (
+            "complete",
+            Operation::Complete {
+                key: channel("a"),
+                fence,
+            },
+        ),
+        (
+            "fail",
+            Operation::FailAttempt {
+                key: channel("a"),
+                fence,
+            },
+        ),
+        (
+            "retry_item",
+            Operation::RetryItem {
+                queue: queue(),
+                item,
+            },
+        ),
+        (
+            "drop_item",
+            Operation::DropItem {
+                queue: queue(),
+                item,
+            },
+        ),
+    ];
+    for (id, (name, operation)) in (1..).zip(operations) {
+        let command = world.encode(Validity::ALWAYS, key(id), operation);
+        line(name, &command);
+        world.entry(EntryKind::Batch, &[command]);
+    }
+    line(
+        "snapshot",
+        &snapshots::Written::of(&mut world.machine).bytes(),
+    );
+    world.restart();
+    let golden = include_str!("../../../../tests/vectors/work_queues.txt");
+    let (_, golden) = golden.split_once('\n').unwrap();
+    assert!(lines == golden, "frozen bytes changed; now:\n{lines}");
+}
