@@ -32,18 +32,22 @@ mod answers;
 mod calls;
 mod holds;
 mod link;
+mod nearest;
 mod numbers;
 mod pending;
+mod probe;
 mod session;
 mod unsettled;
 
 use holds::OwnGrant;
 use link::Link;
+use nearest::Nearest;
 use pending::{PendingRequest, Purpose};
 use session::Session;
 use unsettled::Unsettled;
 
 pub use link::CONNECT_PATIENCE;
+pub use probe::Probe;
 
 /// The most calls that may wait for their answers. More are refused.
 pub const CALLS_MAX: usize = 2048;
@@ -208,6 +212,12 @@ pub enum Input {
     /// No server exists at the given addresses. Calls that no server has received end, and have
     /// changed nothing.
     NoServer,
+    /// The caller measured all servers, each with a [`Client::probe`]. The client may move to a
+    /// nearer one.
+    Measured {
+        /// The round trip to each server, by its index. `None` if the probe had no result.
+        round_trips: Vec<Option<Duration>>,
+    },
 }
 
 /// An action that the client asks its caller for.
@@ -344,6 +354,7 @@ pub struct Client {
     ids: u64,
     next_id: u64,
     link: Link,
+    nearest: Nearest,
     session: Session,
     caller: ClientConnection,
     /// The newest version of the shared configuration that a server reported.
@@ -385,6 +396,7 @@ impl Client {
             rng,
             next_id: 1,
             link,
+            nearest: Nearest::default(),
             session: Session::default(),
             caller: settings.caller(),
             settings,
@@ -420,6 +432,7 @@ impl Client {
             Input::Check { fence } => self.check(fence),
             Input::Forget { fence } => drop(self.let_go(fence)),
             Input::NoServer => self.fail_unheard(),
+            Input::Measured { round_trips } => self.measured(&round_trips),
             Input::Connected { link } => self.connected(link),
             Input::Received { link, bytes } => self.received(link, &bytes),
             Input::Down { link } => {
@@ -434,6 +447,7 @@ impl Client {
             if core::mem::take(&mut self.may_send) {
                 self.send_all();
             }
+            self.move_due();
             if self.now < self.wake {
                 return;
             }

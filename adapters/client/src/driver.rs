@@ -2,6 +2,7 @@
 
 use crate::error::Error;
 use crate::key_file::{KeyFile, cluster_of, is_replaced};
+use crate::measuring::Measuring;
 use crate::options::Options;
 use crate::refusals::ConnectPatience;
 use bytes::BytesMut;
@@ -165,6 +166,7 @@ struct Driver {
     endpoints: Vec<String>,
     api_key_file: Option<KeyFile>,
     dialer: Dialer,
+    measuring: Measuring,
     inbox: mpsc::Receiver<DriverMessage>,
     handles: mpsc::Receiver<Infallible>,
     /// Whether the program waits for the client to end.
@@ -246,6 +248,7 @@ pub(crate) fn start(
             .api_key_file
             .map(|path| KeyFile::new(path, options.look_every)),
         dialer: options.dialer,
+        measuring: Measuring::new(options.measure_every),
         inbox,
         handles,
         finishes: false,
@@ -279,6 +282,7 @@ impl Driver {
             self.settle();
             let is_unused = self.finishes && self.is_unused();
             let (inbox, world) = (&mut self.inbox, &mut self.world);
+            let way = (&self.dialer, &*self.endpoints);
             select! {
                 biased;
                 woken = world.wait(self.client.wake_at()) => self.woken(woken),
@@ -287,6 +291,7 @@ impl Driver {
                     None => break,
                 },
                 () = is_replaced(&mut self.api_key_file) => self.reconnect(),
+                measured = self.measuring.next(&mut self.client, way) => self.take(measured),
                 _ = self.handles.recv(), if is_unused => inbox.close(),
             }
         }

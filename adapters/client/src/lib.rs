@@ -31,6 +31,7 @@ mod guard;
 mod handle;
 mod key_file;
 mod lock;
+mod measuring;
 mod options;
 mod questions;
 mod refusals;

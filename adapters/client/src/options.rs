@@ -18,6 +18,11 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// How often a client reads the file of its API key.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
+/// The default for [`Options::measure_every`].
+const MEASURE_EVERY: Duration = Duration::from_secs(300);
+/// The least time for [`Options::measure_every`].
+const MEASURE_EVERY_MIN: Duration = Duration::from_millis(100);
+
 /// The options of a client.
 #[derive(Clone, Debug)]
 pub struct Options {
@@ -27,6 +32,7 @@ pub struct Options {
     pub(crate) api_key_file: Option<PathBuf>,
     pub(crate) look_every: Duration,
     pub(crate) dialer: Dialer,
+    pub(crate) measure_every: Option<Duration>,
 }
 
 /// The options of the client's session.
@@ -34,7 +40,9 @@ pub struct Options {
 pub struct SessionOptions {
     /// How long the session and its locks last after the last keep-alive.
     pub ttl: Duration,
-    /// A name for the client, at most 1 KiB. Empty, or unique among the open sessions.
+    /// A name for the client, at most 1 KiB. Empty, or unique among the open sessions. The text of
+    /// a [`crate::Key`] with pairs, such as `{app="web", pid=7u32}`, counts as these pairs in any
+    /// order, and operators can select sessions by them.
     pub identifier: String,
     /// Whether the client takes its locks one after the other and, while it holds one, waits for
     /// nothing but locks. Then a claim that would deadlock is refused (`deadlock`) instead of
@@ -69,6 +77,7 @@ impl Options {
             api_key_file: None,
             look_every: LOOK_EVERY,
             dialer: Dialer::PLAIN,
+            measure_every: Some(MEASURE_EVERY),
         }
     }
 
@@ -108,6 +117,16 @@ impl Options {
     #[must_use]
     pub const fn refusals(mut self, patience: Duration) -> Self {
         self.refusals = Some(patience);
+        self
+    }
+
+    /// The longest time between two measurements of all endpoints, at least 100 ms. The default is
+    /// 5 min. The client moves to a server that answers clearly faster than its own, at a moment
+    /// when that can cost no lock and no position in a queue. With `None`, or with one endpoint, it
+    /// measures nothing and stays with its server until that fails.
+    #[must_use]
+    pub fn measure_every(mut self, longest: Option<Duration>) -> Self {
+        self.measure_every = longest.map(|longest| longest.max(MEASURE_EVERY_MIN));
         self
     }
 

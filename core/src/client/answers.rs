@@ -21,6 +21,7 @@ impl Client {
     pub(super) fn heard(&mut self, id: RequestId, word: ServerMessage) {
         if let ServerMessage::Hello { cluster, .. } = &word {
             let meant = self.settings.cluster.unwrap_or(*cluster);
+            self.nearest.belongs_to(meant);
             return match meant == *cluster {
                 true => self.greeted(),
                 false => self.drop_link(),

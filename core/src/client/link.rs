@@ -82,6 +82,11 @@ impl Link {
         LinkId(self.number)
     }
 
+    /// The index of the connection's server.
+    pub(super) const fn server(&self) -> usize {
+        self.server
+    }
+
     /// Whether this is the current connection.
     pub(super) fn is(&self, link: LinkId) -> bool {
         self.id() == link && !matches!(self.phase, Phase::Down(_))
@@ -138,6 +143,14 @@ impl Client {
         self.link_down();
     }
 
+    /// Closes a connection that works, and connects to `server` at once.
+    pub(super) fn move_link(&mut self, server: usize) {
+        self.drop_link();
+        (self.link.server, self.link.useless) = (server, 0);
+        self.link.phase = Phase::Down(self.now);
+        self.wake_by(self.now);
+    }
+
     /// Handles the end of the connection. Requests in flight have no answer.
     pub(super) fn link_down(&mut self) {
         let servers = u32::try_from(self.settings.servers).unwrap_or(u32::MAX);
@@ -148,6 +161,9 @@ impl Client {
             None => self.link.failures = self.link.failures.saturating_add(1),
         }
         self.link.server = (self.link.server + 1) % self.settings.servers;
+        if let Some(left) = self.nearest.link_down() {
+            self.link.server = left;
+        }
         self.link.full_since = None;
         self.link.rejoin_at = None;
         // Another server may work, so it is tried at once. After all have failed, the client
@@ -178,7 +194,12 @@ impl Client {
     /// server do not all return at once.
     pub(super) fn backoff(&mut self, tries: u32) -> Duration {
         let longest = BACKOFF_MIN.saturating_mul(1 << tries.min(10));
-        let half = longest.min(BACKOFF_MAX) / 2;
+        self.half_to_all(longest.min(BACKOFF_MAX))
+    }
+
+    /// A random time between half and all of `longest`.
+    pub(super) fn half_to_all(&mut self, longest: Duration) -> Duration {
+        let half = longest / 2;
         let nanos = u64::try_from(half.as_nanos()).unwrap_or(u64::MAX);
         half + Duration::from_nanos(self.rng.below(nanos))
     }
@@ -201,6 +222,7 @@ impl Client {
 
     pub(super) const fn quorum_serves(&mut self) {
         (self.link.full_since, self.link.useless) = (None, 0);
+        self.nearest.is_served();
     }
 
     pub(super) fn link_due(&mut self) {

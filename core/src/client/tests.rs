@@ -24,6 +24,7 @@ mod convert;
 mod doubt;
 mod elsewhere;
 mod later;
+mod nearest;
 mod reenter;
 mod resume;
 mod retries;

@@ -1,0 +1,91 @@
+//! Measures the round trips to all servers from time to time. The core's client decides on a move.
+
+use bytes::BytesMut;
+use std::future::{Future, pending};
+use std::ops::ControlFlow;
+use std::pin::Pin;
+use std::time::Duration;
+use tenure_core::client::{CONNECT_PATIENCE, Client, Input, Probe};
+use tenure_rt::net::Dialer;
+use tenure_rt::{clock, spawn};
+
+/// How long the measurement of one server may take.
+const PATIENCE: Duration = CONNECT_PATIENCE.saturating_mul(2);
+
+type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
+/// The measurements of one client.
+pub(crate) struct Measuring {
+    /// The longest pause between two measurements. `None` if the client makes none.
+    every: Option<Duration>,
+    step: Step,
+}
+
+enum Step {
+    Done,
+    Pausing(Boxed<()>),
+    Probing(Boxed<Vec<Option<Duration>>>),
+}
+
+impl Measuring {
+    pub(crate) const fn new(every: Option<Duration>) -> Self {
+        let step = Step::Done;
+        Self { every, step }
+    }
+
+    /// Waits for the next measurement of all endpoints. Dropping the future loses nothing.
+    pub(crate) async fn next(&mut self, client: &mut Client, way: (&Dialer, &[String])) -> Input {
+        loop {
+            self.step = match &mut self.step {
+                Step::Done => {
+                    let pause = |every| client.pause_before_measuring(every);
+                    match self.every.and_then(pause) {
+                        Some(pause) => Step::Pausing(Box::pin(clock::sleep(pause))),
+                        None => Step::Pausing(Box::pin(pending())),
+                    }
+                }
+                Step::Pausing(pause) => {
+                    pause.await;
+                    Step::Probing(measure_all(client, way))
+                }
+                Step::Probing(all) => {
+                    let round_trips = all.await;
+                    tracing::debug!(endpoints = ?way.1, ?round_trips, "measured the servers");
+                    self.step = Step::Done;
+                    return Input::Measured { round_trips };
+                }
+            };
+        }
+    }
+}
+
+/// Measures each server in a task of its own, so that the client's other work adds no time.
+fn measure_all(
+    client: &Client,
+    (dialer, endpoints): (&Dialer, &[String]),
+) -> Boxed<Vec<Option<Duration>>> {
+    let start = |endpoint: &String| {
+        let measure = measure(client.probe(), dialer.clone(), endpoint.clone());
+        spawn(clock::timeout(PATIENCE, measure))
+    };
+    let tasks: Vec<_> = endpoints.iter().map(start).collect();
+    Box::pin(async move {
+        let mut round_trips = Vec::with_capacity(tasks.len());
+        for task in tasks {
+            round_trips.push(task.await.ok().flatten().flatten());
+        }
+        round_trips
+    })
+}
+
+async fn measure(mut probe: Probe, dialer: Dialer, endpoint: String) -> Option<Duration> {
+    let mut stream = dialer.dial(&endpoint, CONNECT_PATIENCE).await.ok()?;
+    let (mut input, mut output) = (BytesMut::new(), BytesMut::new());
+    while stream.read(&mut input).await.ok()? > 0 {
+        if let ControlFlow::Break(round_trip) = probe.read(clock::now(), &mut input, &mut output) {
+            return round_trip;
+        }
+        stream.write_all(&mut output).await.ok()?;
+    }
+    None
+}
