@@ -67,6 +67,7 @@ mod force;
 mod history;
 mod hold;
 mod holder_counts;
+pub mod identifier;
 mod index;
 pub mod key;
 pub mod level;

@@ -28,6 +28,7 @@ pub fn asks(shared: &Shared, change: Change, request: u64) -> Input {
             client: Client::None,
             trace: TraceId::default(),
             from: None,
+            claimant: None,
             ask: Ask::Admin(Admin::Configure(configure)),
         },
     }

@@ -7,13 +7,14 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 use tenure_client::{Key, Order, Selector, Tags};
-use words::{condition, grace, wait, zone};
+use words::{grace, wait, zone};
 
 pub(crate) use claim::{ADVANCED, ClaimArgs, GrantProofArgs, Share};
 pub(crate) use hint::hinted;
 pub(crate) use serve::Serve;
 pub(crate) use words::{
-    duration, endpoint, http, name, number, part, path, prefix, session, tags, token, ttl,
+    condition, duration, endpoint, http, name, number, part, path, prefix, session, tags, token,
+    ttl,
 };
 
 mod claim;
@@ -184,7 +185,7 @@ pub(crate) struct Ls {
     /// Only locks with no other taints than these, such as 'broken="disk"'; '{}' for locks without taints.
     #[arg(long, value_name = "PAIRS", value_parser = tags)]
     pub(crate) tolerates: Option<Tags>,
-    /// Sort by pairs, such as 'shard,-env', by 'waiting()' (the longest queue first) or by 'random(7)'. Default: by name.
+    /// Sort by pairs, such as 'shard,-env', by 'waiting()' (the longest queue first), by 'random(7)', or by 'round-robin(NAME)' (beginning after NAME). Default: by name.
     #[arg(long, value_name = "NAMES", value_parser = Order::parse)]
     pub(crate) sort: Option<Order>,
     #[command(flatten)]

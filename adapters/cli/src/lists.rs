@@ -1,6 +1,6 @@
 //! `sessions`: the connected clients and their locks. `queue`: the waiting clients.
 
-use crate::args::{Output, View, prefix};
+use crate::args::{Output, View, condition, prefix};
 use crate::exit::Exit;
 use crate::print::{age, joined, lines, list, word};
 use crate::table::TablePrinter;
@@ -8,6 +8,7 @@ use crate::web::{self, escaped};
 use clap::Args;
 use serde_json::Value;
 use std::collections::BTreeSet;
+use tenure_client::Selector;
 use tenure_core::limits::{BLOCKERS_SHOWN_MAX, PAGE_MAX, SESSION_SHOWN_MAX};
 
 /// Marks a list that a server cut at its limit.
@@ -29,6 +30,9 @@ pub(crate) struct Sessions {
     /// Only clients whose name begins with PREFIX.
     #[arg(value_name = "PREFIX", default_value = "", hide_default_value = true)]
     pub(crate) prefix: String,
+    /// Only clients whose name has matching pairs, such as 'app="web" and pid>7u32'.
+    #[arg(long, value_name = "CONDITION", value_parser = condition)]
+    selector: Option<Selector>,
     #[command(flatten)]
     pub(crate) view: View,
 }
@@ -39,7 +43,11 @@ pub(crate) async fn sessions(sessions: &Sessions) -> Result<(), Exit> {
         let (id, left) = (word(&one["session"]), age(one["remaining_ms"].as_u64()));
         [id, left, word(&one["identifier"]), locks(one)]
     };
-    print_all("sessions", &sessions.prefix, &sessions.view, head, row).await
+    let mut filter = format!("prefix={}", escaped(&sessions.prefix));
+    if let Some(selector) = &sessions.selector {
+        filter += &format!("&selector={}", escaped(&selector.to_string()));
+    }
+    print_all("sessions", &filter, &sessions.view, head, row).await
 }
 
 /// Lists the claims, the oldest first.
@@ -53,18 +61,19 @@ pub(crate) async fn queue(queue: &QueueArgs) -> Result<(), Exit> {
         let by = joined(names.into_iter().chain(more), ", ");
         [id, waits, word(&one["holder"]), locks(one), by]
     };
-    print_all("tickets", &queue.prefix, &queue.view, head, row).await
+    let filter = format!("prefix={}", escaped(&queue.prefix));
+    print_all("tickets", &filter, &queue.view, head, row).await
 }
 
-/// Prints all pages of a zone's `sessions` or `tickets`.
+/// Prints all pages of a zone's `sessions` or `tickets` that the parameters in `filter` select.
 async fn print_all<const N: usize>(
     what: &str,
-    prefix: &str,
+    filter: &str,
     view: &View,
     head: [&'static str; N],
     row: impl Fn(&Value) -> [String; N],
 ) -> Result<(), Exit> {
-    let query = format!("{what}?limit={PAGE_MAX}&prefix={}", escaped(prefix));
+    let query = format!("{what}?limit={PAGE_MAX}&{filter}");
     let first = web::in_zone(&view.service, &query);
     let (mut path, mut table) = (first.clone(), TablePrinter::new(head));
     loop {

@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenure_core::config::{Membership, Principal};
 use tenure_core::entry::Entry;
-use tenure_core::ids::{Ballot, Boot, NodeId, RecordNo, SessionId, Slot, TraceId, ZoneId};
+use tenure_core::ids::{Ballot, Boot, NodeId, RecordNo, Slot, TraceId, ZoneId};
 use tenure_core::machine::command::Client;
 use tenure_core::node::input::{Ask, Input, Request, Space};
 use tenure_core::node::output::{Failure, Halt, Output, Reply};
@@ -343,7 +343,6 @@ async fn caller(rig: &Rig) -> Conn {
 }
 
 fn request() -> Request {
-    let session = SessionId::new(1);
     Request {
         zone: ZoneId::new(0),
         principal: Principal::Local,
@@ -351,7 +350,8 @@ fn request() -> Request {
         client: Client::None,
         trace: TraceId::default(),
         from: None,
-        ask: Ask::KeepAlive { session },
+        claimant: None,
+        ask: Ask::Me,
     }
 }
 

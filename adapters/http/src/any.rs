@@ -74,12 +74,22 @@ pub(crate) fn check(claim: &ClaimParams) -> Result<(), Problem> {
     refuse_if(is_search(claim) && is_named, "any", detail)?;
     let detail = "`key_values` names a single lock: list several in `all`";
     refuse_if(claim.any.is_some() && has_pairs, "any", detail)?;
+    let detail = "a signature covers the locks of the claim: name them in `all`";
+    refuse_if(
+        is_search(claim) && claim.signature.is_some(),
+        "signature",
+        detail,
+    )?;
     let overlaps = claim.overlap == Some(true);
     refuse_if(overlaps && !has_pairs, "overlap", "it needs `key_values`")
 }
 
 /// The index of the lock to try first, if any of them will do.
-pub(crate) fn begin(claim: &ClaimParams, locks: &Parts) -> Result<Option<u8>, Problem> {
+pub(crate) fn begin(
+    context: &Context,
+    claim: &ClaimParams,
+    locks: &Parts,
+) -> Result<Option<u8>, Problem> {
     match claim.any {
         None if is_search(claim) => {
             let detail = "a search needs `any`: a claim for all of its locks must name them";
@@ -87,6 +97,11 @@ pub(crate) fn begin(claim: &ClaimParams, locks: &Parts) -> Result<Option<u8>, Pr
         }
         None => Ok(None),
         Some(Pick::First) => Ok(Some(0)),
+        Some(Pick::RoundRobin) => {
+            let turns = &context.state().turns;
+            let turn = turns.turn(context.zone(), locks, !context.explains());
+            Ok(u8::try_from(turn).ok())
+        }
         Some(Pick::Random) => {
             let count = u64::try_from(locks.count()).unwrap_or(1);
             // The hasher has random keys, which is enough to spread the callers.

@@ -2,6 +2,7 @@
 
 use crate::any;
 use crate::connected;
+use crate::context::Context;
 use crate::params::{ClaimParams, Lives, Sharing, mode_of};
 use crate::problem::{Problem, refuse_if};
 use bytes::Bytes;
@@ -9,6 +10,7 @@ use tenure_core::limits::TTL_MS_DEFAULT;
 use tenure_core::machine::command::{Acquire, Life};
 use tenure_core::machine::key::Key;
 use tenure_core::machine::parts::Parts;
+use tenure_core::token::Bound;
 use tenure_core::values::Span;
 
 impl ClaimParams {
@@ -29,8 +31,8 @@ impl ClaimParams {
         }
     }
 
-    /// The claim on these locks. `holder` is the name of a client that chose none.
-    pub(crate) fn acquire(self, locks: Parts, holder: String) -> Result<Acquire, Problem> {
+    /// The claim on these locks.
+    pub(crate) fn acquire(self, locks: Parts, context: &Context) -> Result<Acquire, Problem> {
         let life = self.life()?;
         let reentrant = self.reentrant.unwrap_or_default();
         let detail = "only a lock of a session can be re-entrant";
@@ -38,11 +40,11 @@ impl ClaimParams {
         // For a session people see the name that its client chose.
         let unnamed = match self.session {
             Some(_) => String::new(),
-            None => holder,
+            None => context.holder(),
         };
         Ok(Acquire {
             life,
-            any: any::begin(&self, &locks)?,
+            any: any::begin(context, &self, &locks)?,
             parts: locks,
             wait_ms: self.wait.map_or(0, Span::ms),
             holder: Bytes::from(self.holder.unwrap_or(unnamed)),
@@ -51,6 +53,18 @@ impl ClaimParams {
             priority: self.priority.unwrap_or_default(),
             tolerates: self.tolerates.unwrap_or_default(),
         })
+    }
+
+    /// The key and the signature of the claim, if it is signed.
+    pub(crate) fn claimant(&self) -> Result<Option<Box<Bound>>, Problem> {
+        match (self.public_key, self.signature) {
+            (_, None) => Ok(None),
+            (Some(key), signature) => Ok(Some(Box::new(Bound { key, signature }))),
+            (None, Some(_)) => {
+                let detail = "a claim with `signature` needs the key that signed it";
+                Err(Problem::missing("public_key", detail))
+            }
+        }
     }
 
     /// How long the grant lasts.

@@ -15,6 +15,7 @@ use crate::problem::Problem;
 use crate::pulse::Pulse;
 use crate::secure::Certificate;
 use crate::survey::Survey;
+use crate::turns::Turns;
 use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use bytes::Bytes;
@@ -28,7 +29,7 @@ use tenure_core::machine::command::Client;
 use tenure_core::machine::key::Key;
 use tenure_core::node::input::{Ask, Query, Request};
 use tenure_core::node::output::{Failure, Reply};
-use tenure_core::token::{Token, TokenText};
+use tenure_core::token::{Bound, Token, TokenText};
 use tenure_host::Published;
 use tenure_rt::net::Dialer;
 use tenure_rt::tls::{Given, User};
@@ -59,6 +60,7 @@ pub(crate) struct AppState {
     pub(crate) survey: Survey,
     /// Pages of events that listeners share.
     pub(crate) pages: Pages,
+    pub(crate) turns: Turns,
     /// [`WAIT_MARGIN`], or a shorter time in tests.
     pub(crate) wait_margin: Duration,
     pub(crate) pulse: Pulse,
@@ -83,6 +85,8 @@ pub(crate) struct Context {
     elsewhere: Option<Arc<str>>,
     /// Whether the request is only to be explained.
     explains: bool,
+    /// The key and the signature of a claim that is signed.
+    claimant: Option<Box<Bound>>,
 }
 
 impl Context {
@@ -109,6 +113,7 @@ impl Context {
             zone,
             elsewhere,
             explains: explain::take_wish(&mut head),
+            claimant: None,
             head,
         })
     }
@@ -222,6 +227,11 @@ impl Context {
         }
     }
 
+    /// The context of a claim with this key and signature.
+    pub(crate) fn signed_by(self, claimant: Option<Box<Bound>>) -> Self {
+        Self { claimant, ..self }
+    }
+
     /// Refuses a client that may not see what all zones share. For requests that do not ask the
     /// node, nothing else would check this.
     pub(crate) async fn sees_everything(&self) -> Result<(), Problem> {
@@ -263,6 +273,7 @@ impl Context {
             client,
             trace: self.trace(),
             from: self.from(),
+            claimant: self.claimant.clone(),
             ask: match &self.elsewhere {
                 Some(zone) => Ask::Elsewhere {
                     zone: zone.as_ref().into(),

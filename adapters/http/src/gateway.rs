@@ -139,6 +139,7 @@ impl Gateway {
             client: Client::None,
             trace: TraceId::default(),
             from: None,
+            claimant: None,
             ask,
         };
         let mut call = self.new_call(&request);

@@ -50,6 +50,7 @@ mod secure;
 mod serve;
 mod survey;
 mod trace;
+mod turns;
 mod ui;
 mod waits;
 

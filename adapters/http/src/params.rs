@@ -100,7 +100,7 @@ requests! {
     /// A claim on pairs, or on several locks.
     ClaimParams {
         key_values, all, any, prefix, selector, condition, overlap, holder, ttl, expires, wait, mode, permits, capacity,
-        r#async, lock_delay, priority, tolerates, public_key, session, seq, done_through, reentrant
+        r#async, lock_delay, priority, tolerates, public_key, signature, session, seq, done_through, reentrant
     }
     Events { lock, prefix, selector, since, limit, wait, stale }
     EventStream { lock, prefix, selector, since, heartbeat }

@@ -9,6 +9,7 @@ use crate::pages::Pages;
 use crate::pulse::{HANGS_AFTER, Pulse};
 use crate::router::{full, router, waiting};
 use crate::survey::Survey;
+use crate::turns::Turns;
 use axum::{Extension, Router};
 use bytes::Bytes;
 use hyper_util::rt::TokioIo;
@@ -115,6 +116,7 @@ pub async fn serve(listener: Listener, served: Served) -> Result<(), ServeError>
         metrics: Arc::new(HttpMetrics::new(served.registry)),
         survey: Survey::default(),
         pages: Pages::default(),
+        turns: Turns::default(),
         wait_margin: WAIT_MARGIN,
         pulse: Pulse::new(HANGS_AFTER),
         places_max: max,

@@ -2,6 +2,7 @@
 
 mod between;
 mod bounds;
+mod claims;
 mod configuration;
 mod convert;
 mod documents;

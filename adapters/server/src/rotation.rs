@@ -255,6 +255,7 @@ async fn is_up_to_date(sender: &NodeSender) -> Result<bool, Stopped> {
         client: Client::None,
         trace: TraceId::default(),
         from: None,
+        claimant: None,
         on_behalf_of: None,
         ask: Query::Config.ask(false),
     };

@@ -14,14 +14,14 @@ use crate::machine::schema::schema;
 use crate::query::{EventQuery, Listing, SessionQuery, TicketQuery};
 pub use crate::replica::fitness::Space;
 use crate::replica::message::Message;
-use crate::token::Act;
 pub use crate::token::Token;
+use crate::token::{Act, Bound};
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::net::IpAddr;
-pub use proved::{Convert, Proof, Verify, said};
+pub use proved::{Convert, Proof, Verify, claim_said, said};
 
 mod proved;
 
@@ -181,6 +181,8 @@ pub struct Request {
     pub trace: TraceId,
     /// The client's address, for the log. None for requests of the server itself.
     pub from: Option<IpAddr>,
+    /// The key that a claim names, with its signature of the claim. None if the claim is not signed.
+    pub claimant: Option<Box<Bound>>,
     /// The operation.
     pub ask: Ask,
 }

@@ -11,6 +11,7 @@ use crate::ids::{Tag, TraceId, ZoneId};
 use crate::limits::REQUEST_PATIENCE;
 use crate::machine::codec;
 use crate::machine::command::{self, Client, Command, Operation, Validity};
+use crate::machine::identifier::canonical;
 use crate::machine::level::Level;
 use crate::machine::schema::schema;
 use crate::time::HostTime;
@@ -27,6 +28,10 @@ impl Node {
     pub(super) fn request(&mut self, tag: Tag, request: Request) {
         let zone = request.zone;
         let result = self.authorize(&request).and_then(|user| {
+            // After the rights, so that a stranger cannot make the server check signatures.
+            if request.is_signed_wrongly() {
+                return Err(Failure::BadProof.into());
+            }
             if let Ask::Explain { ask, is_stale } = request.ask {
                 let ask = *ask;
                 self.explain(tag, (Request { ask, ..request }, user), is_stale)
@@ -137,8 +142,11 @@ impl Node {
     pub(super) fn plan(
         &self,
         (who, zone): (&Identity, ZoneId),
-        ask: Ask,
+        mut ask: Ask,
     ) -> Result<Handling, Stop> {
+        if let Ask::OpenSession { identifier, .. } = &mut ask {
+            *identifier = canonical(identifier);
+        }
         self.check_ready(&ask)?;
         if let Some((proof, act)) = ask.proof() {
             self.check_proof(zone, proof, act)?;

@@ -458,6 +458,7 @@ impl World {
             client,
             trace: TraceId::default(),
             from: None,
+            claimant: None,
             ask,
         };
         (tag, Input::Request { tag, request })

@@ -1,21 +1,24 @@
-//! The order of a list: by keys, by the values of some pairs, by the length of the queue, or at
-//! random.
+//! The order of a list: by keys, by the values of some pairs, by the length of the queue, at
+//! random, or in round robin.
 
 use super::selector::{SelectorError, parse};
 use crate::hash::hash64_after;
 use crate::limits::{ORDER_NAMES_MAX, SELECTOR_BYTES_MAX};
-use crate::machine::key::{RawPair, Reader, escaped};
+use crate::machine::key::{Key, RawPair, Reader, escaped};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::fmt;
 
+const ROUND_ROBIN: &str = "round-robin(";
+
 /// An order of keys. No two keys are equal in it: if the chosen order does not decide, the order of
 /// keys does. `Display` writes the text that it was parsed from.
 ///
 /// ```text
 /// order = "random(" number ")"      a random order, which the number determines
+///       | "round-robin(" key? ")"   the keys after this one, and then those up to it
 ///       | "waiting(" number? ")"    the longest queue first; the number is the length of the
 ///                                   queue at which the previous page ended
 ///       | by ( "," by )*            shard, -env
@@ -32,6 +35,8 @@ pub struct Order {
 enum SortBy {
     Pairs(Vec<SortPair>),
     Random(u64),
+    /// With the key whose turn was the last.
+    RoundRobin(Key),
     /// With the length of the queue at which the previous page ended.
     Waiting(Option<u32>),
 }
@@ -72,6 +77,8 @@ impl Order {
             });
             let expected = "), or a number and )";
             SortBy::Waiting(seen.ok_or(wrong("waiting(".len(), expected))?)
+        } else if let Some(last) = text.strip_prefix(ROUND_ROBIN) {
+            round_robin(last)?
         } else if text.is_empty() {
             SortBy::default()
         } else {
@@ -95,7 +102,7 @@ impl Order {
     pub(crate) const fn seen(&self) -> Option<u32> {
         match self.by {
             SortBy::Waiting(seen) => seen,
-            SortBy::Pairs(_) | SortBy::Random(_) => None,
+            SortBy::Pairs(_) | SortBy::Random(_) | SortBy::RoundRobin(_) => None,
         }
     }
 
@@ -119,6 +126,7 @@ impl Order {
                 each.find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
             }
             SortBy::Random(seed) => hash64_after(*seed, a).cmp(&hash64_after(*seed, b)),
+            SortBy::RoundRobin(last) => (a <= last.as_bytes()).cmp(&(b <= last.as_bytes())),
             SortBy::Waiting(_) => Ordering::Equal,
         };
         asked.then_with(|| a.cmp(b))
@@ -135,6 +143,18 @@ impl SortPair {
             (None, Some(_)) => Ordering::Greater,
             (None, None) => Ordering::Equal,
         }
+    }
+}
+
+/// Parses what follows [`ROUND_ROBIN`].
+fn round_robin(rest: &str) -> Result<SortBy, SelectorError> {
+    let offset = ROUND_ROBIN.len();
+    match rest.strip_suffix(')') {
+        None => Err(wrong(offset + rest.len(), ")")),
+        Some("") => Ok(SortBy::default()),
+        Some(last) => Key::from_text(last)
+            .map(SortBy::RoundRobin)
+            .map_err(|why| SelectorError::Key { offset, why }),
     }
 }
 

@@ -7,7 +7,7 @@ use crate::config::Reach;
 use crate::ids::{Fence, RequestSeq, SessionId, TicketId, ZoneId};
 use crate::limits::{HOLDER_BYTES_MAX, KEY_BYTES_MAX, PAGE_MAX, SESSION_WINDOW};
 use crate::machine::answer::{Grant, Refusal};
-use crate::machine::{Found, Machine};
+use crate::machine::{Found, Machine, identifier};
 use crate::time::ClusterTime;
 use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
@@ -18,10 +18,21 @@ use bytes::Bytes;
 pub struct SessionQuery {
     /// Only sessions whose identifier begins with this.
     pub prefix: Bytes,
+    /// Only sessions whose identifier has pairs that this selector matches.
+    pub selector: Option<Selector>,
     /// Only sessions with a greater number.
     pub after: SessionId,
     /// The most sessions on the page.
     pub limit: usize,
+}
+
+impl SessionQuery {
+    fn selects(&self, name: &[u8]) -> bool {
+        self.selector.as_ref().is_none_or(|selector| {
+            let pairs = identifier::pairs(name).and_then(Result::ok);
+            pairs.is_some_and(|pairs| selector.matches(pairs.as_bytes()))
+        })
+    }
 }
 
 /// Selects the waiting claims of a list.
@@ -98,6 +109,7 @@ pub fn sessions(
     };
     let all = machine.sessions_of(zone);
     let all = all.filter(|(id, name)| *id > roster.after && name.starts_with(&roster.prefix));
+    let all = all.filter(|(_, name)| roster.selects(name));
     let first = first(limit + 1, all.map(|(id, _)| id).filter(|id| is_seen(*id)));
     let views = first.iter();
     let views = views.filter_map(|id| {

@@ -90,7 +90,7 @@ fn pages_of_a_choice_follow_each_other_in_any_order() {
         .collect();
     let keys: Vec<&str> = keys.iter().map(String::as_str).collect();
     let machine = machine(&keys);
-    for order in ["", "n", "-n,m", "random(3)"] {
+    for order in ["", "n", "-n,m", "random(3)", "round-robin({n=3u8})"] {
         let mut listing = Listing {
             selector: Selector::parse("n<5u8 and m!=7u8").ok(),
             order: Order::parse(order).unwrap(),

@@ -5,8 +5,10 @@
 //! grant's token and of the key, and proves nothing without a signature by the key. So servers
 //! store nothing for it, as for any token.
 //!
-//! The signature covers every argument of the request. If it covered only the action, an attacker
-//! could repeat a renewal with a ttl of 0.5 s while the holder relies on the longer one.
+//! The signature covers every argument of a request that uses a token. If it covered only the
+//! action, an attacker could repeat a renewal with a ttl of 0.5 s while the holder relies on the
+//! longer one. The signature of a claim covers its locks and their modes. It shows that the client
+//! can sign, before it gets a lock that it could not release.
 
 use super::{Token, TokenText, from_hex, write_digits};
 use crate::ids::{RequestId, TicketId};
@@ -84,10 +86,14 @@ impl PublicKey {
 
     /// Whether `signature` is by this key, for this action on the grant of this token.
     pub fn has_signed(&self, act: Act<'_>, token: &TokenText, signature: &Signature) -> bool {
+        self.has_signed_bytes(message(act, token).as_bytes(), signature)
+    }
+
+    /// Whether `signature` is by this key, for these bytes.
+    pub fn has_signed_bytes(&self, bytes: &[u8], signature: &Signature) -> bool {
         let signature = ed25519_dalek::Signature::from_bytes(&signature.0);
         let key = VerifyingKey::from_bytes(&self.0);
-        let message = message(act, token);
-        key.is_ok_and(|key| key.verify_strict(message.as_bytes(), &signature).is_ok())
+        key.is_ok_and(|key| key.verify_strict(bytes, &signature).is_ok())
     }
 }
 

@@ -156,7 +156,7 @@ codes! {
     NO_QUORUM = 202 "no-quorum" retryable NotApplied,
     /// The request was proposed, and not answered in time. A retry with the same id tells the outcome.
     OUTCOME_UNKNOWN = 203 "outcome-unknown" retryable Unknown,
-    /// The token or secret is wrong.
+    /// The token, secret or signature is wrong.
     BAD_PROOF = 204 "bad-proof" lasting NotApplied,
     /// A value is out of bounds, found by the server.
     INVALID = 205 "invalid" lasting NotApplied,

@@ -473,6 +473,7 @@ impl Client {
             client,
             trace: TraceId::default(),
             from: None,
+            claimant: None,
             ask,
         };
         let op = Op {

@@ -40,6 +40,7 @@ impl Stage {
             client: Client::Key(self.request_id(conn)),
             trace: TraceId::default(),
             from: None,
+            claimant: None,
             ask: Ask::Acquire(Acquire {
                 wait_ms,
                 holder: Bytes::copy_from_slice(client.as_bytes()),
@@ -65,6 +66,7 @@ impl Stage {
             client: Client::None,
             trace: TraceId::default(),
             from: None,
+            claimant: None,
             ask: Ask::Read(Query::Inspect { key: self.key() }),
         };
         self.note(number - 1, &format!("{client} asks who holds the lock"));

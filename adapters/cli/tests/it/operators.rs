@@ -120,3 +120,31 @@ fn an_operator_ends_the_session_that_he_looked_at() {
     });
     ran.expect("the runtime starts");
 }
+
+#[test]
+fn an_operator_selects_sessions_by_their_pairs() {
+    let service = Service::start();
+    let ran = tenure_rt::block_on(async {
+        let mut guards = Vec::new();
+        for (lock, identifier) in [("a", r#"{pid=7u32,app="web"}"#), ("b", "web")] {
+            let session = SessionOptions {
+                ttl: Duration::from_secs(60),
+                identifier: identifier.to_owned(),
+                one_thread: false,
+                grace: None,
+            };
+            let client = Client::connect(Options::new([&*service.endpoint]).session(session));
+            let claim = client.expect("the options are good").lock(lock);
+            guards.push(claim.acquire().await.expect("it is free"));
+        }
+        for selector in [r#"app="web" and pid>5u32"#, r#"{app="web"}"#] {
+            let listed = service.good(&["sessions", "--selector", selector]);
+            assert_eq!(listed.lines().count(), 2, "{listed}");
+            assert!(listed.contains(r#"{app="web", pid=7u32}"#), "{listed}");
+        }
+        let listed = service.good(&["ls", "--sort", "round-robin(a)"]);
+        let names = listed.lines().skip(1).filter_map(|row| row.chars().next());
+        assert_eq!(names.collect::<String>(), "ba", "{listed}");
+    });
+    ran.expect("the runtime starts");
+}

@@ -46,6 +46,7 @@ pub(crate) async fn acquire_many(context: Context, mut claim: Box<ClaimParams>) 
 
 /// Takes locks, or waits in their queues.
 async fn take(context: Context, locks: Parts, claim: Box<ClaimParams>) -> Answered {
+    let context = context.signed_by(claim.claimant()?);
     let (key, warnings) = (claim.public_key, claim.warnings());
     let numbered = (claim.session, claim.seq, claim.done_through);
     let client = match (context.caller(numbered).await?, &key) {
@@ -63,7 +64,7 @@ async fn take(context: Context, locks: Parts, claim: Box<ClaimParams>) -> Answer
         return Err(Problem::missing("Idempotency-Key", detail));
     }
     let is_connected = matches!(claim.ttl, Some(Lives::Connected));
-    let acquire = claim.acquire(locks, context.holder())?;
+    let acquire = claim.acquire(locks, &context)?;
     if is_connected {
         let detail = "a lock with ttl=connection can't have a key, a session or `async`";
         refuse_if(is_async || key.is_some() || is_kept, "ttl", detail)?;

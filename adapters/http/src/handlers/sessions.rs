@@ -21,6 +21,7 @@ use tenure_core::ids::{Fence, SessionId};
 use tenure_core::limits::TTL_MS_DEFAULT;
 use tenure_core::machine::answer::{Answer, Grant, Taken};
 use tenure_core::machine::command::Client;
+use tenure_core::machine::identifier::{canonical, pairs};
 use tenure_core::node::input::{Ask, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::query::{SessionContents, SessionPage, SessionQuery, SessionView};
@@ -28,7 +29,7 @@ use tenure_core::token::{SessionText, Token, TokenText};
 
 requests! {
     OpenSession { ttl, identifier, threads }
-    ListSessions { prefix, limit, cursor, stale }
+    ListSessions { prefix, selector, limit, cursor, stale }
     ShowSession { session, cursor }
     /// A client keeps its session alive, or closes it.
     InSession { session }
@@ -40,7 +41,7 @@ documents! {
         session: SessionId,
         secret: Token,
         ttl_ms: u64,
-        identifier: &'a str,
+        identifier: &'a [u8],
         warnings: Vec<String>,
     ) {
         /// The ID of the session, which is not secret.
@@ -48,7 +49,7 @@ documents! {
         /// The secret that proves the session, in the header `Lock-Session`.
         secret: String = SessionText { session, secret }.to_string(),
         ttl_ms: u64,
-        identifier: Cow<'a, str> = identifier.into(),
+        identifier: Cow<'a, str> = lossy(identifier),
         /// Warnings about the request.
         warnings?: Vec<String>,
     }
@@ -120,6 +121,7 @@ pub(crate) async fn list(context: Context, fields: Box<ListSessions>) -> Answere
     let after = cursors.read(fields.cursor.as_deref(), SessionId::from_hex)?;
     let question = Query::Sessions(SessionQuery {
         prefix: fields.prefix.map_or_else(Bytes::new, Bytes::from),
+        selector: fields.selector,
         after: after.unwrap_or_default(),
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     });
@@ -141,10 +143,10 @@ pub(crate) async fn open(context: Context, fields: Box<OpenSession>) -> Answered
             return Err(Problem::bad_value("ttl", detail));
         }
     };
-    let identifier = fields.identifier.unwrap_or_default();
+    let identifier = Bytes::from(fields.identifier.unwrap_or_default());
     let ask = Ask::OpenSession {
         ttl_ms,
-        identifier: Bytes::from(identifier.clone()),
+        identifier: identifier.clone(),
         threads: fields.threads.unwrap_or_default(),
         // Over HTTP there is no connection on which the session could depend.
         grace_ms: None,
@@ -152,7 +154,11 @@ pub(crate) async fn open(context: Context, fields: Box<OpenSession>) -> Answered
     let mut call = context.call(context.keyed()?, ask)?;
     match heard(&mut call).await? {
         (Answer::SessionOpened { session, ttl_ms }, Some(secret), slot) => {
-            let warnings = warnings([("ttl", fields.ttl.and_then(Lives::span))]);
+            let mut warnings = warnings([("ttl", fields.ttl.and_then(Lives::span))]);
+            if let Some(Err(why)) = pairs(&identifier) {
+                warnings.push(format!("`identifier` is plain text, not pairs: {why}"));
+            }
+            let identifier = canonical(&identifier);
             let body = OpenedBody::of(session, secret, ttl_ms, &identifier, warnings);
             Ok(ok(slot, &body))
         }

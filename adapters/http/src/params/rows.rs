@@ -120,11 +120,11 @@ fields! {
         "The lock on these typed pairs. Only in JSON.";
     all: Parts = By(parts::many), Json(LOCKS), r#"[{"lock":"queue/in","mode":"shared"},{"lock":"deploy/eu"}]"#,
         "Several locks at once, all or none. Only in JSON.";
-    any: Pick = Parsed(Pick::named, r#"expected "first" or "random""#), One(&["first", "random"]), "first",
-        "Take one of several locks: the first free one, or a random one.";
+    any: Pick = Parsed(Pick::named, r#"expected "first", "random" or "round-robin""#), One(&["first", "random", "round-robin"]), "first",
+        "Take one of several locks: the first free one, a random one, or each in turn.";
     prefix: String = PLAIN, Text(NAME_BYTES_MAX), "deploy/", "Only names that begin with this.";
     selector: Selector = SELECTOR, Text(SELECTOR_BYTES_MAX), r#"env="prod""#,
-        "Only locks on matching pairs, such as `env=\"prod\" and shard>=3u8`.";
+        "Only locks, or identifiers of sessions, with matching pairs, such as `env=\"prod\" and shard>=3u8`.";
     labels: Tags = Checked(values::tags), Text(TAGS_BYTES_MAX), r#"{kind="gpu"}"#,
         "The labels of a lock, such as `{kind=\"gpu\"}`; in a search, a condition on them, such as `kind=\"gpu\"`.";
     overlap: bool = FLAG, Flag, "true", "Lock each pair by itself, so that sets with a common pair exclude each other.";
@@ -152,7 +152,7 @@ fields! {
         "An Ed25519 public key: each use of the token then needs a signature by it.";
     signature: Signature = Parsed(|text| Signature::parse(bare(text)), "expected 128 hex digits"),
         Pattern("^[0-9a-fA-F]{128}$"), "3e23e8160039594a33894f6564e1b1348bbd7a0088d42c4acb73eeaed59c009d2e7d2c03a9507ae265ecf5b5356885a53393a2029d241394997265a1a25aefc6",
-        "A signature by the key that the token is bound to, of the action and the token, such as `release 7.ab…`.";
+        "A signature by the key that the token is bound to, of the action and the token, such as `release 7.ab…`. In a claim: by `public_key`, of its locks and that key, such as `take \"a\" exclusive d7…`.";
     seq: RequestSeq = SEQ, Number(1, u64::MAX), "1",
         "The number of the request in its session: 1, 2, 3 and so on. A retry has the same number.";
     done_through: RequestSeq = SEQ, Number(0, u64::MAX), "0",
@@ -160,7 +160,7 @@ fields! {
     reentrant: bool = FLAG, Flag, "true", "The session can take the lock again while it holds it.";
     all_entries: bool = FLAG, Flag, "true", "Release the lock even if the session has taken it several times.";
     identifier: String = By(values::text), Text(IDENTIFIER_BYTES_MAX), "web-1",
-        "A name for the client. No two open sessions can have the same.";
+        "A name for the client: any text, or pairs such as `{app=\"web\"}` in any order. No two open sessions can have the same.";
     threads: bool = FLAG, Flag, "true",
         "Several threads use this session: one can release a lock while another waits, so deadlocks are not detected.";
     version: Version = Parsed(|text| number(text).map(Version::new), "expected the `version` of another answer"),
@@ -181,7 +181,7 @@ fields! {
     hard: bool = FLAG, Flag, "true", "Required, as a confirmation: the lock is taken although its holder may still rely on it.";
     after: Span = Checked(values::time::<WAIT_MS_MAX>), Time, "10m", "How long the holder has to finish; at most 24 h.";
     sort: Order = Checked(|text| Order::parse(text).map_err(|why| why.to_string())),
-        Text(NAME_BYTES_MAX), "-till", "Sort by the values of these pairs, by `waiting()` or by `random(NUMBER)`.";
+        Text(NAME_BYTES_MAX), "-till", "Sort by the values of these pairs, by `waiting()`, by `random(NUMBER)`, or by `round-robin(NAME)`, which begins after that lock.";
     limit: usize = By(values::count), Number(1, PAGE_MAX as u64), "10", "The maximum number of entries. Default: 100.";
     cursor: String = PLAIN, Text(NAME_BYTES_MAX), "5b1c3a2e-6465",
         "The `cursor` of the previous page, which continues the same list.";

@@ -120,6 +120,7 @@ fn within(span: Span, min: u64, max: u64) -> Result<Span, String> {
 pub(crate) enum Pick {
     First,
     Random,
+    RoundRobin,
 }
 
 impl Pick {
@@ -127,6 +128,7 @@ impl Pick {
         match name {
             "first" => Some(Self::First),
             "random" => Some(Self::Random),
+            "round-robin" => Some(Self::RoundRobin),
             _ => None,
         }
     }

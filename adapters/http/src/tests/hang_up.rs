@@ -198,6 +198,7 @@ fn what_could_not_be_given_back_is_tried_again() {
                 client,
                 trace: TraceId::default(),
                 from: None,
+                claimant: None,
                 ask: Ask::Servers, // the script grants a lock for any request
             };
             let call = world.gateway.call(request).expect("there is room");

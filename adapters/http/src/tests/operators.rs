@@ -19,6 +19,7 @@ async fn session(world: &World) -> SessionId {
         client: Client::None,
         trace: TraceId::default(),
         from: None,
+        claimant: None,
         ask: Ask::OpenSession {
             ttl_ms: 20_000,
             identifier: Bytes::from_static(b"host-7"),

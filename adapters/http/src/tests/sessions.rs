@@ -506,3 +506,38 @@ fn a_session_is_told_what_operators_want() {
         assert!(left.is_some_and(|left| (10_000..=20_000).contains(&left)));
     });
 }
+
+#[test]
+fn an_identifier_is_the_same_pairs_in_any_order_and_a_selector_finds_them() {
+    test(async {
+        let world = World::real().await;
+        let open = async |identifier: &str| {
+            let body = serde_json::json!({ "identifier": identifier }).to_string();
+            let json = "content-type: application/json";
+            world.ask(M::POST, "/v1/sessions", &[json], &body).await
+        };
+        let (web, db) = (r#"{app="web", pid=7u32}"#, r#"{app="db", pid=9u32}"#);
+        let first = open(r#" { pid = 7u32,app="web" }"#).await;
+        assert_eq!(first.str("identifier"), web);
+        open(web).await.is_problem(409, "identifier-in-use", None);
+        for (kept, is_doubtful) in [(db, false), (r#"app="web""#, false), ("{app=web}", true)] {
+            let got = open(kept).await;
+            assert_eq!(got.str("identifier"), kept);
+            assert_eq!(got.text.contains("plain text, not pairs"), is_doubtful);
+        }
+        for (selector, expected) in [
+            ("app=%22web%22", vec![web]),
+            ("pid%3E7u32", vec![db]),
+            ("_pairs%3C5", vec![web, db]),
+            ("host=any", vec![]),
+        ] {
+            let page = world
+                .get(&format!("/v1/sessions?selector={selector}"))
+                .await
+                .json();
+            let found = page["sessions"].as_array().expect("a list").iter();
+            let found: Vec<_> = found.map(|one| one["identifier"].clone()).collect();
+            assert_eq!(found, expected, "{selector}");
+        }
+    });
+}

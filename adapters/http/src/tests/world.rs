@@ -10,6 +10,7 @@ use crate::pulse::Pulse;
 use crate::router::router;
 use crate::secure::Secure;
 use crate::survey::Survey;
+use crate::turns::Turns;
 use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::http::{HeaderMap, Method, Request, StatusCode};
@@ -227,6 +228,7 @@ impl World {
             metrics: Arc::new(HttpMetrics::new(registry)),
             survey: Survey::default(),
             pages: Pages::default(),
+            turns: Turns::default(),
             wait_margin,
             pulse: Pulse::new(wait_margin),
             places_max: 100,

@@ -1,6 +1,6 @@
-//! Requests that prove that their caller has a grant.
+//! Requests that prove that their caller has a grant, or the key that its claim names.
 
-use super::{Ask, Query};
+use super::{Ask, Query, Request};
 use crate::ids::{Fence, SessionId};
 use crate::machine::answer::Grant;
 use crate::machine::command::{Mode, Write};
@@ -35,19 +35,7 @@ pub struct Convert {
 impl Convert {
     /// The change as text for a signature: each lock in quotes, with its new mode.
     pub fn said(&self) -> String {
-        let mut said = String::new();
-        for part in self.parts.iter() {
-            let between = if said.is_empty() { "" } else { " " };
-            let how = if let Mode::Permits { n, capacity } = part.mode {
-                format!("{n}/{capacity}")
-            } else {
-                part.mode.name().to_owned()
-            };
-            let name = part.key.to_string().replace('\\', "\\\\");
-            let name = name.replace('"', "\\\"");
-            said += &format!("{between}\"{name}\" {how}");
-        }
-        said
+        modes_said(&self.parts)
     }
 
     /// The proof of the grant. Its token belongs to the first of the keys.
@@ -59,6 +47,40 @@ impl Convert {
             token: self.token,
             bound: self.bound.clone(),
         }
+    }
+}
+
+/// Locks as text for a signature: each in quotes, with its mode.
+fn modes_said(parts: &Parts) -> String {
+    let mut said = String::new();
+    for part in parts.iter() {
+        let between = if said.is_empty() { "" } else { " " };
+        let how = if let Mode::Permits { n, capacity } = part.mode {
+            format!("{n}/{capacity}")
+        } else {
+            part.mode.name().to_owned()
+        };
+        let name = part.key.to_string().replace('\\', "\\\\");
+        let name = name.replace('"', "\\\"");
+        said += &format!("{between}\"{name}\" {how}");
+    }
+    said
+}
+
+/// The text that a client signs to take these locks with `key`: `take "a" exclusive <key>`.
+pub fn claim_said(parts: &Parts, key: &PublicKey) -> String {
+    format!("take {} {key}", modes_said(parts))
+}
+
+impl Request {
+    /// Whether the request is a claim with a signature that its key did not make.
+    pub(in crate::node) fn is_signed_wrongly(&self) -> bool {
+        let (Some(by), Ask::Acquire(claim)) = (&self.claimant, self.ask.inner()) else {
+            return false;
+        };
+        let said = claim_said(&claim.parts, &by.key);
+        by.signature
+            .is_some_and(|signature| !by.key.has_signed_bytes(said.as_bytes(), &signature))
     }
 }
 

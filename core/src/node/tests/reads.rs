@@ -38,6 +38,7 @@ impl World {
             client: Client::None,
             trace: TraceId::default(),
             from: None,
+            claimant: None,
             ask: Ask::Read(Query::Inspect {
                 key: Key::from_path("a").unwrap(),
             }),
@@ -107,6 +108,7 @@ fn reads_of_one_tick_share_one_round() {
             client: Client::None,
             trace: TraceId::default(),
             from: None,
+            claimant: None,
             ask: Ask::Read(Query::Inspect {
                 key: Key::from_path("a").unwrap(),
             }),

@@ -51,6 +51,16 @@ fn a_shuffle_is_the_same_for_the_same_number() {
 }
 
 #[test]
+fn a_round_begins_after_the_last_turn_whether_or_not_that_lock_exists() {
+    for (last, expected) in [("", "ace"), ("a", "cea"), ("d", "eac"), ("e", "ace")] {
+        let order = alloc::format!("round-robin({last})");
+        assert_eq!(sorted(&order, &["e", "a", "c"]).concat(), expected);
+    }
+    let after_pairs = sorted(r#"round-robin({n=1u8, env="b"})"#, &KEYS);
+    assert_eq!(after_pairs, at([4, 3, 2, 1, 0]));
+}
+
+#[test]
 fn what_is_no_order_is_told_with_its_place() {
     for (text, expected) in [
         (",", "at byte 0: expected a name"),
@@ -60,6 +70,7 @@ fn what_is_no_order_is_told_with_its_place() {
             "random(x)",
             "at byte 7: expected a number from 0 to 2^64 - 1, and )",
         ),
+        ("round-robin(a", "at byte 13: expected )"),
         ("a,b,c,d,e,f,g,h,i", "at byte 16: at most 8 names"),
     ] {
         let error = Order::parse(text).map(|_| ());

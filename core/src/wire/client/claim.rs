@@ -2,11 +2,14 @@
 
 use super::fields::Field;
 use super::numbers as n;
-use super::put_int;
 use super::registers::{RegisterError, Registers, bad_value, missing};
+use super::{put_fixed, put_int};
 use crate::ids::SessionId;
 use crate::limits::{TTL_MS_DEFAULT, WAIT_MS_MAX};
 use crate::machine::command::{Acquire, Life};
+use crate::node::input::{Ask, claim_said};
+use crate::token::{Bound, PrivateKey};
+use alloc::boxed::Box;
 use bytes::BufMut;
 
 fn life(registers: &Registers) -> Result<Life, RegisterError> {
@@ -77,4 +80,24 @@ pub(super) fn put_acquire<B: BufMut>(out: &mut B, acquire: &Acquire) -> u16 {
     }
     put_int(out, n::LOCK_WAIT_TIMEOUT_MS, *wait_ms);
     n::SET_LOCK_WAIT
+}
+
+/// The key and the signature of a claim that is signed.
+pub(super) fn claimant(
+    registers: &Registers,
+    ask: &Ask,
+) -> Result<Option<Box<Bound>>, RegisterError> {
+    let is_claim = matches!(ask.inner(), Ask::Acquire(_));
+    if !is_claim || registers.text(n::UNLOCK_SIGNATURE).is_none() {
+        return Ok(None);
+    }
+    Field::get(registers, n::UNLOCK_PUBLIC_KEY).map(Some)
+}
+
+/// Writes the signature of a claim. Writes nothing for another request.
+pub(super) fn put_signature<B: BufMut>(out: &mut B, ask: &Ask, by: &PrivateKey) {
+    if let Ask::Acquire(claim) = ask {
+        let said = claim_said(&claim.parts, &by.public());
+        put_fixed(out, n::UNLOCK_SIGNATURE, &by.sign_bytes(said.as_bytes()).0);
+    }
 }

@@ -1,6 +1,7 @@
 //! The client's half of a connection: encodes requests, and decodes answers.
 
 use super::answers::decided;
+use super::claim::put_signature;
 use super::events;
 use super::fields::{Field, Fields};
 use super::numbers::{self as n, CommandRole};
@@ -279,6 +280,7 @@ impl ClientConnection {
         );
         if let Some(key) = self.key.as_ref().filter(|_| gets_tokens) {
             key.public().put(out, n::UNLOCK_PUBLIC_KEY);
+            put_signature(out, ask, key);
         }
         if let Some(trace) = self.trace.named() {
             put_fixed(out, n::TRACE, &trace.0.to_be_bytes());

@@ -1,6 +1,6 @@
 //! Encodes requests on the client, and decodes them on the server.
 
-use super::claim::{acquire, put_acquire};
+use super::claim::{acquire, claimant, put_acquire};
 use super::events::{put_recall, put_watch, recall, watch};
 use super::fields::Field;
 use super::metadata::{put_write, write};
@@ -175,6 +175,7 @@ pub(super) fn read(
         client,
         trace: TraceId(trace),
         from: None,
+        claimant: claimant(registers, &ask)?,
         ask: if elsewhere {
             let zone = registers.text(n::ZONE).unwrap_or_default();
             let zone = String::from_utf8_lossy(&zone).into_owned();

@@ -136,3 +136,25 @@ fn what_is_no_key_is_refused() {
     };
     assert_eq!(no.code, codes::BAD_VALUE.number);
 }
+
+#[test]
+fn a_client_with_a_key_signs_its_claim_and_need_not() {
+    let claim = Ask::Acquire(acquire("a", 0));
+    let asked = said(&mut edge(), Some(key()), Client::None, &claim);
+    let by = asked.request.claimant.unwrap();
+    let text = alloc::format!("take \"a\" exclusive {}", key().public());
+    assert_eq!(by.key, key().public());
+    assert_eq!(by.signature, Some(key().sign_bytes(text.as_bytes())));
+
+    let with_only = |register, value: &[u8]| {
+        let mut out = BytesMut::new();
+        put_fixed(&mut out, register, value);
+        ClientConnection::default().ask(ID, &Client::None, &claim, &mut out);
+        read(&mut edge(), &out)
+    };
+    let (asked, _) = with_only(numbers::UNLOCK_PUBLIC_KEY, &key().public().0);
+    assert_eq!(asked[0].request.claimant, None);
+    let (_, mut out) = with_only(numbers::UNLOCK_SIGNATURE, &[1; 64]);
+    let refusal = words(&mut out).remove(0).word;
+    assert!(matches!(refusal, ServerMessage::Rejected(no) if no.code == codes::MISSING.number));
+}

@@ -214,6 +214,7 @@ fn every_request_is_heard_as_it_was_said() {
             client,
             trace,
             from: None,
+            claimant: None,
             ask,
         };
         assert_eq!(asked.len(), 1, "{name}");
