@@ -28,7 +28,7 @@ pub(crate) fn decoded(part: &str) -> Result<String, Problem> {
 
 /// Whether an address belongs to a zone.
 pub(crate) fn is_of_zone(path: &str) -> bool {
-    let mut areas = ["locks", "tickets", "events", "sessions"].iter();
+    let mut areas = ["locks", "tickets", "events", "sessions", "limits", "queues"].iter();
     let address = path.strip_prefix("/v1/").unwrap_or_default();
     areas.any(|area| {
         let after = address.strip_prefix(area);
@@ -53,7 +53,7 @@ pub(crate) async fn enter(
         return Ok(next.run(request).await);
     };
     if !is_of_zone(&address) {
-        let detail = "a zone has only locks, tickets, events and sessions";
+        let detail = "a zone has only locks, tickets, events, sessions, limits and queues";
         return Err(Problem::not_found(detail));
     }
     let name = decoded(name)?;

@@ -13,7 +13,9 @@ use tenure_core::machine::answer::Grant;
 use tenure_core::machine::command::Life;
 use tenure_core::machine::key::Key;
 use tenure_core::machine::parts::{Part, Parts};
-use tenure_core::query::{CardView, HolderView, LockView, Order, Page, WaiterView};
+use tenure_core::query::{
+    CardView, HolderView, ItemState, ItemView, LockView, Order, Page, WaiterView,
+};
 use tenure_core::token::TokenText;
 
 /// The header of an answer to a retry. Such an answer extends no timeout.
@@ -39,12 +41,45 @@ documents! {
         entered?: Option<u32> = entered_of(grant.entered),
         /// All locks of a claim on more than one lock.
         all?: Vec<PartBody> = PartBody::all_of(&grant.parts),
+        /// For a claim for limits or for an item: the address at which the holder renews and releases the
+        /// grant. With `:done` or `:fail` appended, it ends the attempt at an item.
+        location?: Option<String> = None,
+        /// The item, in the answer to a worker.
+        item?: Option<ItemBody<'a>> = None,
         /// The remaining time, if it is less than `ttl_ms` or if there is no `ttl_ms`.
         remaining_ms?: Option<u64> = remaining_of(grant),
         /// The lock was granted to an earlier attempt of the same request.
         replayed?: bool = grant.replayed,
         /// Warnings about the request.
         warnings?: Vec<Cow<'static, str>> = grant.warnings().map(Cow::Borrowed).collect(),
+    }
+
+    /// An item of a work queue.
+    struct ItemBody<'a> of(view: &'a ItemView) {
+        /// The number of the item. A push that replaces its data keeps it.
+        item: String = view.id.to_string(),
+        queue: &'a str = view.channel.queue(),
+        /// The pairs of its channel, if that has any.
+        channel?: Option<String> = view.channel.own_pairs().map(|pairs| pairs.to_string()),
+        #[schemars(extend("enum" = ItemState::ALL.map(ItemState::name)))]
+        state: &'static str = view.state.name(),
+        /// The data, if it is text.
+        data?: Option<&'a str> = str::from_utf8(&view.data).ok(),
+        /// The data in hex digits, if it is not text.
+        data_hex?: Option<String> = str::from_utf8(&view.data).is_err().then(|| to_hex(&view.data)),
+        priority?: u8 = view.priority,
+        /// The attempts so far, including the present one.
+        attempts: u32 = view.attempts,
+        /// The most attempts. null if the item is retried without end.
+        attempts_max: Option<u32> = (view.attempts_max > 0).then_some(view.attempts_max),
+        /// The time since the push.
+        age_ms: u64 = view.age_ms,
+        /// The time until a delay or a pause between attempts ends, or until a failed item is removed.
+        remaining_ms?: Option<u64> = view.remaining_ms,
+        /// The worker that has the item.
+        holder?: Cow<'a, str> = lossy(&view.holder),
+        /// The fence of that worker.
+        fence?: Option<u64> = view.fence.map(Fence::get),
     }
 
     /// One lock of a claim on many locks.
@@ -212,12 +247,13 @@ fn entered_of(entered: u32) -> Option<u32> {
 
 /// The lock was granted. `warnings` tell the client what it may have meant differently.
 pub(crate) fn granted(
-    grant: &Grant,
-    token: &TokenText,
+    (grant, token): (&Grant, &TokenText),
+    (location, item): (Option<String>, Option<&ItemView>),
     slot: Slot,
     warnings: Vec<String>,
 ) -> Response {
     let mut body = GrantBody::of(grant, token);
+    (body.location, body.item) = (location, item.map(ItemBody::of));
     body.warnings.extend(warnings.into_iter().map(Cow::Owned));
     let mut response = ok(slot, &body);
     if grant.replayed {

@@ -80,6 +80,8 @@ pub(crate) fn check(claim: &ClaimParams) -> Result<(), Problem> {
         "signature",
         detail,
     )?;
+    let detail = "a claim with `limits` takes all locks that it names";
+    refuse_if(claim.any.is_some() && claim.limits.is_some(), "any", detail)?;
     let overlaps = claim.overlap == Some(true);
     refuse_if(overlaps && !has_pairs, "overlap", "it needs `key_values`")
 }

@@ -7,9 +7,9 @@ use crate::params::{ClaimParams, Lives, Sharing, mode_of};
 use crate::problem::{Problem, refuse_if};
 use bytes::Bytes;
 use tenure_core::limits::TTL_MS_DEFAULT;
-use tenure_core::machine::command::{Acquire, Life};
+use tenure_core::machine::command::{Acquire, Life, Mode};
 use tenure_core::machine::key::Key;
-use tenure_core::machine::parts::Parts;
+use tenure_core::machine::parts::{Part, Parts};
 use tenure_core::token::Bound;
 use tenure_core::values::Span;
 
@@ -18,8 +18,29 @@ impl ClaimParams {
         (self.mode, self.permits, self.capacity)
     }
 
-    /// The locks of the claim: `key`, one lock for each of its pairs, or several locks.
+    /// The locks of the claim, with the part that subjects it to limits.
     pub(crate) fn locks(&mut self, key: Option<Key>) -> Result<Parts, Problem> {
+        let Some(pairs) = &self.limits else {
+            return self.named(key);
+        };
+        let permits = self.permits.take_if(|_| self.capacity.is_none());
+        let bad = |why: String| Problem::bad_value("limits", why);
+        let limited = pairs.limited(permits.unwrap_or(1));
+        let limited = limited.map_err(|why| bad(why.to_string()))?;
+        if key.is_none() && self.all.is_none() {
+            refuse_if(self.mode.is_some(), "mode", "only a lock has a mode")?;
+            let detail = "the `max` of each limit is its capacity";
+            refuse_if(self.capacity.is_some(), "capacity", detail)?;
+            return Ok(Parts::one(limited, Mode::Shared));
+        }
+        let mut parts: Vec<Part> = self.named(key)?.iter().cloned().collect();
+        let (key, mode) = (limited, Mode::Shared);
+        parts.push(Part { key, mode });
+        Parts::new(parts).map_err(|why| bad(why.to_string()))
+    }
+
+    /// The locks that the claim names: `key`, one lock for each of its pairs, or several locks.
+    fn named(&mut self, key: Option<Key>) -> Result<Parts, Problem> {
         match key {
             Some(key) if self.overlap == Some(true) && self.all.is_none() => {
                 let mode = mode_of(self.sharing())?;

@@ -4,7 +4,8 @@
 //! disconnects, and knows from the end of the answer that it has lost it. This server renews the
 //! lock. If the server dies, the lease expires.
 
-use crate::context::{Context, PAGE_DEFAULT};
+use crate::context::Context;
+use crate::cursor::PAGE_DEFAULT;
 use crate::gateway::release;
 use crate::lasting::lasting;
 use crate::problem::{Answered, Problem};
@@ -53,12 +54,14 @@ pub(crate) async fn acquire(
         .await
         // The lock may still be granted later. It is released then.
         .unwrap_or(Err(Problem::failed(&Failure::Unknown)));
-    let (answer, token, slot) = ended?;
-    let held = match (&answer, token) {
-        (Answer::Granted(grant), Some(token)) => Some(Proof::by_text(grant.key().clone(), token)),
+    let ended = ended?;
+    let held = match &ended {
+        (Answer::Granted(grant), Some((token, _)), _) => {
+            Some(Proof::by_text(grant.key().clone(), *token))
+        }
         _ => None,
     };
-    let grant = end((answer, token, slot), None, warnings)?;
+    let grant = end(context, ended, None, warnings)?;
     let (lines, more) = mpsc::channel(1);
     if let Some(proof) = held {
         drop(spawn(hold(context.clone(), proof, lines)));

@@ -1,6 +1,7 @@
 //! What the handlers share: the state of this server, and the context of each request.
 
 use crate::address::{InZone, decoded};
+use crate::ask::escaped;
 use crate::credentials::{on_behalf_of, principal, proved_user};
 use crate::cursor::Cursors;
 use crate::explain;
@@ -29,13 +30,12 @@ use tenure_core::machine::command::Client;
 use tenure_core::machine::key::Key;
 use tenure_core::node::input::{Ask, Query, Request};
 use tenure_core::node::output::{Failure, Reply};
+use tenure_core::query::ItemView;
 use tenure_core::token::{Bound, Token, TokenText};
 use tenure_host::Published;
 use tenure_rt::net::Dialer;
 use tenure_rt::tls::{Given, User};
 
-/// The default number of entries in one page of a list.
-pub(crate) const PAGE_DEFAULT: usize = 100;
 /// How much longer than its `wait` a request waits for the log to end the wait. The log takes
 /// longer only if there is no quorum.
 pub(crate) const WAIT_MARGIN: Duration = Duration::from_secs(5);
@@ -159,6 +159,23 @@ impl Context {
         decoded(&self.name)
     }
 
+    /// The first name in the address, and the second one if it has two.
+    pub(crate) fn names(&self) -> Result<(String, Option<String>), Problem> {
+        let mut parts = self.name.split('/');
+        let first = decoded(parts.next().unwrap_or_default())?;
+        Ok((first, parts.next_back().map(decoded).transpose()?))
+    }
+
+    /// The address of a lock in the zone of this request.
+    pub(crate) fn address_of(&self, key: &Key) -> String {
+        let (config, lock) = (self.config(), escaped(&key.to_string()));
+        let is_named = self.head.extensions.get::<InZone>().is_some();
+        match config.shared().zones().get(&self.zone).filter(|_| is_named) {
+            Some(zone) => format!("/v1/zones/{}/locks/{lock}", escaped(&zone.name)),
+            None => format!("/v1/locks/{lock}"),
+        }
+    }
+
     /// The lock in the address.
     pub(crate) fn key(&self) -> Key {
         let key = self.key.clone();
@@ -250,7 +267,12 @@ impl Context {
 
     /// Sends a query.
     pub(crate) async fn read(&self, ask: Ask) -> Result<Reply, Problem> {
-        let mut call = self.call(Client::None, ask)?;
+        self.read_as(Client::None, ask).await
+    }
+
+    /// Sends a query, or a request of `client` that is only to be explained.
+    pub(crate) async fn read_as(&self, client: Client, ask: Ask) -> Result<Reply, Problem> {
+        let mut call = self.call(client, ask)?;
         match call.reply().await {
             Ok(Reply::Failed(failure)) => Err(Problem::failed(&failure)),
             Ok(reply) => Ok(reply),
@@ -287,11 +309,14 @@ impl Context {
     }
 }
 
-pub(crate) type Decided = (Answer, Option<TokenText>, Slot);
+/// What the holder of a grant gets with it: the token, and the item if it holds a channel.
+pub(crate) type Held = (TokenText, Option<Box<ItemView>>);
+pub(crate) type Decided = (Answer, Option<Held>, Slot);
+type Heard = (Answer, Option<Token>, Option<Box<ItemView>>, Slot);
 
 /// The next answer of the log, with the token if it is a grant.
 pub(crate) async fn decided(call: &mut Call<'_>) -> Result<Decided, Problem> {
-    let (answer, token, slot) = heard(call).await?;
+    let (answer, token, item, slot) = heard(call).await?;
     let text = match (&answer, token) {
         (Answer::Granted(grant), Some(token)) => Some(TokenText {
             fence: grant.fence,
@@ -300,19 +325,19 @@ pub(crate) async fn decided(call: &mut Call<'_>) -> Result<Decided, Problem> {
         }),
         _ => None,
     };
-    Ok((answer, text, slot))
+    Ok((answer, text.map(|text| (text, item)), slot))
 }
 
-/// The next answer of the log, with the secret that belongs to it.
-pub(crate) async fn heard(call: &mut Call<'_>) -> Result<(Answer, Option<Token>, Slot), Problem> {
+/// The next answer of the log, with the secret and the item that belong to it.
+pub(crate) async fn heard(call: &mut Call<'_>) -> Result<Heard, Problem> {
     match call.reply().await {
         Ok(Reply::Decided {
-            item: _,
             answer,
             token,
+            item,
             slot,
             unheard: _,
-        }) => Ok((answer, token, slot)),
+        }) => Ok((answer, token, item, slot)),
         Ok(reply) => Err(unexpected(reply)),
         // The request was sent to the node before that stopped.
         Err(NoAnswer) => Err(Problem::failed(&Failure::Unknown)),
@@ -349,7 +374,7 @@ pub(crate) fn unexpected(reply: Reply) -> Problem {
     match reply {
         Reply::Failed(failure) => Problem::failed(&failure),
         Reply::DryRun { forecast, slot, .. } => {
-            Problem::Explained(Box::new(explain::forecast(forecast, slot)))
+            Problem::Explained(Box::new(explain::forecast(forecast, &[], slot)))
         }
         reply => {
             tracing::error!(?reply, "the node's answer does not match the request");

@@ -2,12 +2,15 @@
 
 use crate::fields;
 use crate::keys;
-use crate::problem::Problem;
+use crate::problem::{Problem, refuse_if};
 use axum::http::request::Parts;
 use std::fmt::{self, Display, Formatter};
 use tenure_core::hash::hash64;
 use tenure_core::machine::key::Key;
-use tenure_core::query::{Listing, LockView, Order};
+use tenure_core::query::{Listing, LockView, Order, Paging, RowPage, Selector};
+
+/// The default number of entries in one page of a list.
+pub(crate) const PAGE_DEFAULT: usize = 100;
 
 /// The cursors of one list. A cursor is valid only for the same query in the same zone. With
 /// another one it would skip entries that the client has not seen.
@@ -20,8 +23,12 @@ impl Cursors {
         let mut question = vec![zone, head.uri.path().to_owned()];
         fields::each(head, body, |name, value| {
             // These fields may differ from page to page.
-            if !["cursor", "limit", "stale"].contains(&name) {
-                question.push(format!("{name}={}", value.text("query")?));
+            if !["cursor", "limit", "stale"].contains(&name) && !value.is_null() {
+                let text = match value.structured() {
+                    Some(json) => json.get().into(),
+                    None => value.text("query")?,
+                };
+                question.push(format!("{name}={text}"));
             }
             Ok(())
         })?;
@@ -39,6 +46,29 @@ impl Cursors {
     ) -> Option<String> {
         let last = page.last().filter(|_| more)?;
         Some(format!("{}{}", self.0, name(last)))
+    }
+
+    /// The cursor after the last row of a page of limits, queues or items. `key` is that of a row.
+    pub(crate) fn after<T>(&self, page: &RowPage<T>, key: fn(&T) -> Key) -> Option<String> {
+        self.next(&page.rows, page.more, |last| {
+            keys::to_hex(key(last).as_bytes())
+        })
+    }
+
+    /// The page of limits, queues or items that the fields of a request select.
+    pub(crate) fn paging(
+        &self,
+        (selector, sort): (Option<Selector>, Option<Order>),
+        (cursor, limit): (Option<&str>, Option<usize>),
+    ) -> Result<Paging, Problem> {
+        let order = sort.unwrap_or_default();
+        refuse_if(order.is_of_lines(), "sort", "`waiting()` sorts only locks")?;
+        Ok(Paging {
+            selector,
+            order,
+            after: self.read(cursor, keys::of_hex)?,
+            limit: limit.unwrap_or(PAGE_DEFAULT),
+        })
     }
 
     /// The entry after which the page begins. None for the first page.

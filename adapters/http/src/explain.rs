@@ -5,6 +5,7 @@
 //! without code of its own.
 
 use crate::document::{BlockerBody, documents, ok};
+use crate::limit_use::LimitBody;
 use axum::http::request::Parts;
 use axum::http::uri::PathAndQuery;
 use axum::http::{Method, Uri};
@@ -12,7 +13,7 @@ use axum::response::Response;
 use tenure_core::ids::Slot;
 use tenure_core::machine::answer::{Blocker, Refusal};
 use tenure_core::node::input::Ask;
-use tenure_core::query::DryRun;
+use tenure_core::query::{DryRun, LimitView};
 use tenure_core::wire::codes;
 
 const WISH: &str = "explain=true";
@@ -58,17 +59,19 @@ documents! {
         position: Option<u64>,
         refusal: Option<&Refusal>,
         by: &'a [Blocker],
+        limits: &'a [LimitView],
     ) {
         would: &'static str,
         position?: Option<u64>,
         code?: Option<&'static str> = refusal.map(|refusal| codes::of_refusal(refusal).name),
         detail?: Option<String> = refusal.map(Refusal::to_string),
         holders?: Vec<BlockerBody<'a>> = by.iter().map(BlockerBody::of).collect(),
+        limits?: Vec<LimitBody<'a>> = LimitBody::of_claim(limits),
     }
 }
 
-/// The result that a request would have.
-pub(crate) fn forecast(forecast: DryRun, slot: Slot) -> Response {
+/// The result that a request would have. `limits` are those that apply to a claim.
+pub(crate) fn forecast(forecast: DryRun, limits: &[LimitView], slot: Slot) -> Response {
     let (would, position, refusal, by) = match forecast {
         DryRun::Get(_) => ("get", None, None, Vec::new()),
         DryRun::Wait { position, by } => ("wait", Some(position), None, by),
@@ -77,6 +80,6 @@ pub(crate) fn forecast(forecast: DryRun, slot: Slot) -> Response {
     };
     ok(
         slot,
-        &ForecastBody::of(would, position, refusal.as_ref(), &by),
+        &ForecastBody::of(would, position, refusal.as_ref(), &by, limits),
     )
 }

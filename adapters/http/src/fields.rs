@@ -13,12 +13,16 @@ use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::fmt;
 use std::time::Duration;
+use tenure_core::limits::{ITEM_BYTES_MAX, PAIRS_BYTES_MAX};
 use tenure_core::values::{self, TextError};
 use tenure_core::wire::codes;
 use tenure_rt::clock;
 
-/// The maximum size of a body. The largest one has a key of typed pairs in JSON, with hex digits.
+/// The maximum size of most bodies. The largest one has a key of typed pairs in JSON, with hex digits.
 pub(crate) const BODY_BYTES_MAX: usize = 64 << 10;
+/// The maximum size of a body with an item. JSON may write each byte of its data as `\u0000`.
+pub(crate) const ITEM_BODY_BYTES_MAX: usize = 128 << 10;
+const _: () = assert!(6 * (ITEM_BYTES_MAX + PAIRS_BYTES_MAX) < ITEM_BODY_BYTES_MAX);
 /// How long a client may take to send its body.
 pub(crate) const BODY_PATIENCE: Duration = Duration::from_secs(10);
 
@@ -34,6 +38,14 @@ impl<'a> RawField<'a> {
     /// Whether it is `null`. Many programs write that for each field that is not set.
     pub(crate) fn is_null(&self) -> bool {
         matches!(self, Self::Json(raw) if raw.get() == "null")
+    }
+
+    /// The raw JSON, if the value is a list or an object.
+    pub(crate) fn structured(&self) -> Option<&'a RawValue> {
+        match self {
+            Self::Json(raw) if raw.get().starts_with(['{', '[']) => Some(raw),
+            Self::Json(_) | Self::Text(_) => None,
+        }
     }
 
     /// The raw JSON of a list or an object. `detail` says that no other form has these.
@@ -77,6 +89,29 @@ pub(crate) fn string(raw: &RawValue) -> Option<String> {
 /// of a name.
 pub(crate) struct Members<'a>(pub(crate) Vec<(String, &'a RawValue)>);
 
+impl<'a> Members<'a> {
+    /// The members of `json`. What is no object has none.
+    pub(crate) fn of(json: &'a RawValue) -> Self {
+        serde_json::from_str(json.get()).unwrap_or(Self(Vec::new()))
+    }
+
+    /// The value of the member `name`, if there is no other member.
+    pub(crate) fn only(&self, name: &str) -> Option<&'a RawValue> {
+        self.named(name).filter(|_| self.0.len() == 1)
+    }
+
+    /// The values of two members, if there is no other member.
+    pub(crate) fn two(&self, first: &str, second: &str) -> Option<(&'a RawValue, &'a RawValue)> {
+        let both = self.named(first).zip(self.named(second));
+        both.filter(|_| self.0.len() == 2)
+    }
+
+    fn named(&self, wanted: &str) -> Option<&'a RawValue> {
+        let found = self.0.iter().find(|(name, _)| name == wanted);
+        found.map(|(_, value)| *value)
+    }
+}
+
 impl<'de> Deserialize<'de> for Members<'de> {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         struct Members_;
@@ -100,19 +135,23 @@ impl<'de> Deserialize<'de> for Members<'de> {
 }
 
 /// Reads the body, if there is one.
-pub(crate) async fn read_within(body: Body, patience: Duration) -> Result<Bytes, Problem> {
+pub(crate) async fn read_within(
+    body: Body,
+    bytes_max: usize,
+    patience: Duration,
+) -> Result<Bytes, Problem> {
     if body.is_end_stream() {
         return Ok(Bytes::new());
     }
     let too_long = || {
-        let detail = format!("a body can have at most {BODY_BYTES_MAX} bytes");
+        let detail = format!("a body can have at most {bytes_max} bytes");
         Problem::too_long(StatusCode::PAYLOAD_TOO_LARGE, "body", detail)
     };
     let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
-    if announced > BODY_BYTES_MAX {
+    if announced > bytes_max {
         return Err(too_long());
     }
-    match clock::timeout(patience, to_bytes(body, BODY_BYTES_MAX)).await {
+    match clock::timeout(patience, to_bytes(body, bytes_max)).await {
         Some(Ok(bytes)) => Ok(bytes),
         Some(Err(error)) if is_over_limit(&error) => Err(too_long()),
         Some(Err(_)) | None => Err(Problem::bad_value("body", "the body is incomplete")),

@@ -2,12 +2,13 @@
 
 use crate::fields::{Members, scalar, string, unescape};
 use crate::problem::Problem;
+use crate::willow;
 use bytes::Bytes;
 use serde_json::value::RawValue;
 use std::fmt::Write;
 use std::str::FromStr;
-use tenure_core::limits::KEY_PAIRS_MAX;
 use tenure_core::machine::key::{Key, Value};
+use tenure_core::query::Group;
 use tenure_core::values;
 
 /// The key in the rest of a path, which is still escaped. A `:` in its last part begins a verb. One
@@ -32,37 +33,66 @@ pub(crate) fn of_path(raw: &str) -> Result<Key, Problem> {
     Key::from_text(&text).map_err(|error| bad(error.to_string()))
 }
 
-/// Parses a key such as `{"name": {"type": "string", "value": "x"}, …}`.
-pub(crate) fn of_pairs(json: &RawValue) -> Result<Key, Problem> {
-    let bad = |detail: String| Problem::bad_value("key_values", detail);
+/// Parses a key such as `{"name": {"type": "string", "value": "x"}, …}`, which is in `field`.
+pub(crate) fn of_pairs(field: &'static str, json: &RawValue) -> Result<Key, Problem> {
+    let pairs = each_pair(field, json, of_pair)?;
+    let pairs: Vec<_> = pairs
+        .iter()
+        .map(|(name, it)| (&**name, it.clone()))
+        .collect();
+    Key::from_pairs(&pairs).map_err(|error| Problem::bad_value(field, error.to_string()))
+}
+
+/// Parses the group of a limit: a list of names, or typed pairs in which `null` accepts every value.
+pub(crate) fn of_group(field: &'static str, json: &RawValue) -> Result<Group, Problem> {
+    let or_any = |pair: &RawValue| match pair.get() == "null" || willow::is_any(pair) {
+        true => Ok(None),
+        false => of_pair(pair).map(Some),
+    };
+    let pairs = if json.get().starts_with('[') {
+        let names = serde_json::from_str::<Vec<String>>(json.get());
+        let names =
+            names.map_err(|_| Problem::bad_value(field, r#"expected names: ["repo", …]"#))?;
+        names.into_iter().map(|name| (name, None)).collect()
+    } else {
+        each_pair(field, json, or_any)?
+    };
+    let pairs: Vec<_> = pairs
+        .iter()
+        .map(|(name, it)| (&**name, it.clone()))
+        .collect();
+    Group::of(&pairs).map_err(|error| Problem::bad_value(field, error.to_string()))
+}
+
+/// The members of the object in `field`, each with the value that `read` finds in it.
+fn each_pair<T>(
+    field: &'static str,
+    json: &RawValue,
+    read: impl Fn(&RawValue) -> Result<T, String>,
+) -> Result<Vec<(String, T)>, Problem> {
     let Ok(Members(pairs)) = serde_json::from_str(json.get()) else {
         let shape = r#"expected {"name": {"type": "string", "value": "x"}, …}"#;
-        return Err(bad(shape.to_owned()));
+        return Err(Problem::bad_value(field, shape));
     };
-    let mut typed = Vec::with_capacity(pairs.len().min(KEY_PAIRS_MAX));
-    for (name, pair) in &pairs {
-        let value = of_pair(pair).map_err(|what| {
-            let field = format!("key_values.{}", name.chars().take(64).collect::<String>());
-            Problem::bad_value(field, what)
-        })?;
-        typed.push((&**name, value));
-    }
-    Key::from_pairs(&typed).map_err(|error| bad(error.to_string()))
+    let typed = pairs.into_iter().map(|(name, pair)| match read(pair) {
+        Ok(value) => Ok((name, value)),
+        Err(what) => {
+            let name: String = name.chars().take(64).collect();
+            Err(Problem::bad_value(format!("{field}.{name}"), what))
+        }
+    });
+    typed.collect()
 }
 
 fn of_pair(pair: &RawValue) -> Result<Value, String> {
-    let members = serde_json::from_str(pair.get()).ok();
-    let members = members.map(|Members(members)| members).unwrap_or_default();
-    let member = |wanted: &str| {
-        let mut members = members.iter();
-        members
-            .find(|(name, _)| name == wanted)
-            .map(|(_, value)| *value)
-    };
-    match (member("type").and_then(string), member("value")) {
-        (Some(kind), Some(value)) if members.len() == 2 => typed(&kind, value),
-        _ => Err(r#"expected {"type": "string", "value": "x"}"#.to_owned()),
+    let members = Members::of(pair);
+    if let Some((kind, value)) = willow::typed(&members) {
+        return typed(kind?, value);
     }
+    let both = members.two("type", "value");
+    let both = both.and_then(|(kind, value)| Some((string(kind)?, value)));
+    let (kind, value) = both.ok_or(r#"expected {"type": "string", "value": "x"}"#)?;
+    typed(&kind, value)
 }
 
 fn typed(kind: &str, value: &RawValue) -> Result<Value, String> {
@@ -109,7 +139,8 @@ pub(crate) fn of_hex(text: &str) -> Option<Key> {
     Key::parse(Bytes::from(from_hex(text)?)).ok()
 }
 
-fn from_hex(text: &str) -> Option<Vec<u8>> {
+/// The bytes that two hex digits each stand for.
+pub(crate) fn from_hex(text: &str) -> Option<Vec<u8>> {
     let is_hex = text.bytes().all(|byte| byte.is_ascii_hexdigit());
     if !is_hex || !text.len().is_multiple_of(2) {
         return None;

@@ -35,6 +35,7 @@ mod hang_up;
 mod keyring;
 mod keys;
 mod lasting;
+mod limit_use;
 mod metrics;
 mod openapi;
 mod operation;
@@ -53,6 +54,7 @@ mod trace;
 mod turns;
 mod ui;
 mod waits;
+mod willow;
 
 pub use keyring::{Keyring, Keyrings, name_of};
 pub use secure::Secure;

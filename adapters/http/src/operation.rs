@@ -5,7 +5,7 @@ use crate::address::is_of_zone;
 use crate::answers::TicketBody;
 use crate::context::Context;
 use crate::fields::{BODY_PATIENCE, read_within};
-use crate::params::{IN_HEADER, Params, described};
+use crate::params::{FieldSpec, IN_HEADER, Params, described};
 use crate::problem::{Answered, ProblemBody, refuse_if, status_of};
 use axum::body::Body;
 use axum::http::StatusCode;
@@ -36,6 +36,8 @@ pub(crate) enum ResponseForm {
     Json(fn(&mut SchemaGenerator) -> Schema),
     /// JSON with this schema, or status 202 with a ticket for a claim that waits.
     JsonOrTicket(fn(&mut SchemaGenerator) -> Schema),
+    /// JSON with this schema, with status 201 if the request created something.
+    JsonOrCreated(fn(&mut SchemaGenerator) -> Schema),
     /// JSON with this schema, or server-sent events.
     JsonOrEvents(fn(&mut SchemaGenerator) -> Schema),
     /// Plain text.
@@ -57,6 +59,9 @@ pub(crate) struct ApiOperation {
     pub(crate) headers: &'static [&'static str],
     /// The fields that its handler takes.
     pub(crate) fields: &'static [&'static str],
+    /// The descriptions of these fields.
+    pub(crate) specs: &'static [FieldSpec],
+    pub(crate) body_bytes_max: usize,
     pub(crate) handler: fn(Context, Bytes) -> Answering,
     /// The fields and headers that are required.
     pub(crate) needs: &'static [&'static str],
@@ -86,7 +91,9 @@ macro_rules! operations {
                 summary: $summary,
                 about: $about,
                 headers: &[],
-                fields: $crate::operation::fields_of($handler),
+                fields: $crate::operation::fields_of($handler).0,
+                specs: $crate::operation::fields_of($handler).1,
+                body_bytes_max: $crate::fields::BODY_BYTES_MAX,
                 handler: |context, body| Box::pin($crate::operation::run(context, body, $handler)),
                 needs: &[],
                 shows: &[],
@@ -98,11 +105,11 @@ macro_rules! operations {
 }
 pub(crate) use operations;
 
-/// The fields that a handler takes.
+/// The names and the descriptions of the fields that a handler takes.
 pub(crate) const fn fields_of<P: Params, F>(
     _: fn(Context, Box<P>) -> F,
-) -> &'static [&'static str] {
-    P::NAMES
+) -> (&'static [&'static str], &'static [FieldSpec]) {
+    (P::NAMES, P::SPECS)
 }
 
 /// Reads the fields of a request, and lets its handler answer.
@@ -125,26 +132,46 @@ impl ApiOperation {
             let has_condition = context.headers().contains_key(IF_MATCH);
             let is_ignored = has_condition && !self.headers.contains(&"If-Match");
             refuse_if(is_ignored, "If-Match", "this request supports no condition")?;
-            said = read_within(body, BODY_PATIENCE).await?;
+            said = read_within(body, self.body_bytes_max, BODY_PATIENCE).await?;
         }
         (self.handler)(context, said).await
     }
 
     /// The name in an address of this operation, still escaped. None if the address is another one.
+    /// Of an address with two names it returns both, with the parts between them.
     pub(crate) fn name_in<'a>(&self, path: &'a str) -> Option<&'a str> {
         let Some((before, rest)) = self.path.split_once('{') else {
             return (self.path == path).then_some("");
         };
-        let (_, after) = rest.split_once('}')?;
+        let (names, after) = rest.rsplit_once('}')?;
         let name = path.strip_prefix(before)?.strip_suffix(after)?;
-        // Only the name of a lock may consist of several parts.
-        let is_name = before == "/v1/locks/" || !name.contains('/');
-        (is_name && !name.is_empty()).then_some(name)
+        let is_part = |part: &str| !part.is_empty() && !part.contains('/');
+        let is_name = match names.split(['}', '{']).nth(1) {
+            Some(between) => {
+                let both = name.split_once(between);
+                both.is_some_and(|(first, second)| is_part(first) && is_part(second))
+            }
+            // Only the name of a lock may consist of several parts.
+            None if before == "/v1/locks/" => !name.is_empty(),
+            None => is_part(name),
+        };
+        is_name.then_some(name)
     }
 
     /// The verb after the name in its path, with its colon. Empty if there is none.
     pub(crate) fn verb(&self) -> &'static str {
-        self.path.split_once('}').map_or("", |(_, verb)| verb)
+        let after = self.path.rsplit_once('}').map(|(_, after)| after);
+        after.filter(|it| it.starts_with(':')).unwrap_or_default()
+    }
+
+    /// The description of one of its fields, headers or names in the address.
+    fn described(&self, name: &str) -> &'static FieldSpec {
+        let is_field = self.told().any(|field| field == name);
+        let own = self
+            .specs
+            .iter()
+            .find(|spec| is_field && spec.name() == name);
+        own.unwrap_or_else(|| described(name))
     }
 
     /// Whether it reads its fields. Health checks and metrics ignore them.
@@ -240,13 +267,13 @@ impl ApiOperation {
         let parameter = |(place, name)| {
             let is_needed = place == "path" || self.needs.contains(&name);
             let is_shown = is_needed || self.shows.contains(&name);
-            described(name).parameter(place, is_needed, is_shown)
+            self.described(name).parameter(place, is_needed, is_shown)
         };
         all.map(parameter).collect()
     }
 
     fn body(&self) -> Value {
-        let field = |name: &str| (name.to_owned(), described(name).schema());
+        let field = |name: &str| (name.to_owned(), self.described(name).schema());
         let fields: Map<String, Value> = self.told().map(field).collect();
         let needed: Vec<&str> = self.told().filter(|it| self.needs.contains(it)).collect();
         let mut schema =
@@ -262,7 +289,7 @@ impl ApiOperation {
     /// The fields of its example, without those in the address and the headers.
     pub(crate) fn example(&self) -> Map<String, Value> {
         let is_shown = |name: &&str| self.needs.contains(name) || self.shows.contains(name);
-        let example = |name: &str| (name.to_owned(), described(name).example());
+        let example = |name: &str| (name.to_owned(), self.described(name).example());
         self.told().filter(is_shown).map(example).collect()
     }
 
@@ -270,7 +297,9 @@ impl ApiOperation {
         let document = |schema: Schema| json!({"application/json": {"schema": schema}});
         let text = json!({"schema": {"type": "string"}});
         let done = match self.answer {
-            ResponseForm::Json(of) | ResponseForm::JsonOrTicket(of) => document(of(schemas)),
+            ResponseForm::Json(of)
+            | ResponseForm::JsonOrTicket(of)
+            | ResponseForm::JsonOrCreated(of) => document(of(schemas)),
             ResponseForm::JsonOrEvents(of) => {
                 let mut either = document(of(schemas));
                 either["text/event-stream"] = text;
@@ -283,7 +312,10 @@ impl ApiOperation {
             let response = json!({"description": about, "content": content});
             responses.insert(status.to_owned(), response);
         };
-        add("200", "It is so.", done);
+        add("200", "It is so.", done.clone());
+        if let ResponseForm::JsonOrCreated(_) = self.answer {
+            add("201", "It is new.", done);
+        }
         if let ResponseForm::JsonOrTicket(_) = self.answer {
             let about = "The claim is waiting.";
             add("202", about, document(json_of::<TicketBody>(schemas)));

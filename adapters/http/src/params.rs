@@ -15,6 +15,7 @@ mod parts;
 pub(crate) mod rows;
 mod values;
 
+pub(crate) use field::FieldSpec;
 pub(crate) use rows::described;
 pub(crate) use values::{Lives, Pick, ROLES, Sharing, mode_of};
 
@@ -27,6 +28,8 @@ pub(crate) const IN_HEADER: [(&str, &str); 2] =
 pub(crate) trait Params: Sized {
     /// The names of the fields.
     const NAMES: &'static [&'static str];
+    /// The descriptions of the fields. Requests may use one name for different things.
+    const SPECS: &'static [FieldSpec];
 
     /// Reads the fields from the query, the headers and the body of a request.
     fn read(head: &Parts, body: &[u8]) -> Result<Box<Self>, Problem>;
@@ -40,6 +43,7 @@ pub(crate) type Label = Option<&'static str>;
 /// A list of fields, each of which a request may have once.
 pub(crate) trait RequestFields: Default {
     const LIST: &'static [&'static str];
+    const DESCRIBED: &'static [FieldSpec];
 
     /// Sets the field with this name.
     fn set(&mut self, name: &str, label: Label, value: RawField<'_>) -> Set;
@@ -47,6 +51,7 @@ pub(crate) trait RequestFields: Default {
 
 impl<F: RequestFields> Params for F {
     const NAMES: &'static [&'static str] = F::LIST;
+    const SPECS: &'static [FieldSpec] = F::DESCRIBED;
 
     fn read(head: &Parts, body: &[u8]) -> Result<Box<Self>, Problem> {
         let mut fields = Box::<Self>::default();
@@ -77,6 +82,7 @@ macro_rules! requests {
 
         impl $crate::params::RequestFields for $request {
             const LIST: &'static [&'static str] = &[$($crate::params::rows::$field.name()),*];
+            const DESCRIBED: &'static [$crate::params::FieldSpec] = &[$($crate::params::rows::$field.spec()),*];
 
             fn set(
                 &mut self,
@@ -100,7 +106,7 @@ requests! {
     /// A claim on pairs, or on several locks.
     ClaimParams {
         key_values, all, any, prefix, selector, condition, overlap, holder, ttl, expires, wait, mode, permits, capacity,
-        r#async, lock_delay, priority, tolerates, public_key, signature, session, seq, done_through, reentrant
+        r#async, lock_delay, priority, tolerates, public_key, signature, session, seq, done_through, reentrant, limits
     }
     Events { lock, prefix, selector, since, limit, wait, stale }
     EventStream { lock, prefix, selector, since, heartbeat }
@@ -112,6 +118,7 @@ requests! {
 /// No fields.
 impl RequestFields for () {
     const LIST: &'static [&'static str] = &[];
+    const DESCRIBED: &'static [FieldSpec] = &[];
 
     fn set(&mut self, _: &str, _: Label, _: RawField<'_>) -> Set {
         None
@@ -124,6 +131,7 @@ pub(crate) struct ClaimOnOne(pub(crate) Box<ClaimParams>);
 
 impl RequestFields for ClaimOnOne {
     const LIST: &'static [&'static str] = ClaimParams::LIST.split_at(6).1;
+    const DESCRIBED: &'static [FieldSpec] = ClaimParams::DESCRIBED;
 
     fn set(&mut self, name: &str, label: Label, value: RawField<'_>) -> Set {
         let is_known = Self::LIST.contains(&name);
@@ -136,6 +144,7 @@ pub(crate) struct Ignored;
 
 impl Params for Ignored {
     const NAMES: &'static [&'static str] = &[];
+    const SPECS: &'static [FieldSpec] = &[];
 
     fn read(_: &Parts, _: &[u8]) -> Result<Box<Self>, Problem> {
         Ok(Box::new(Self))
@@ -150,6 +159,7 @@ pub(crate) enum EventParams {
 
 impl Params for EventParams {
     const NAMES: &'static [&'static str] = Events::LIST;
+    const SPECS: &'static [FieldSpec] = Events::DESCRIBED;
 
     fn read(head: &Parts, body: &[u8]) -> Result<Box<Self>, Problem> {
         Ok(Box::new(match is_stream_wanted(&head.headers) {

@@ -1,12 +1,14 @@
 //! Error documents (RFC 9457), with the codes of all protocols.
 
 use crate::document::{BlockerBody, PROBLEM, document, documents};
+use crate::limit_use::LimitFullBody;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use std::borrow::Cow;
 use std::sync::Arc;
 use tenure_core::ids::{Slot, TraceId};
 use tenure_core::machine::answer::{Blocker, Refusal};
+use tenure_core::machine::limit::LimitFull;
 use tenure_core::node::output::Failure;
 use tenure_core::wire::codes::{self, Code};
 
@@ -35,6 +37,7 @@ pub(crate) struct Document {
     position: Option<u64>,
     /// The capacity of the lock, if the claim names another one.
     capacity: Option<u32>,
+    limit: Option<LimitFull>,
     gate: Option<u64>,
     version: Option<String>,
     slot: Option<Slot>,
@@ -59,6 +62,7 @@ documents! {
         outcome: &'static str = error.code.outcome.name(),
         /// The parameter, header or part of the request that is wrong.
         field?: Option<&'a str> = error.field.as_deref(),
+        limit?: Option<LimitFullBody<'a>> = error.limit.as_ref().map(LimitFullBody::of),
         /// The holders that block the request.
         holders?: Vec<BlockerBody<'a>> = error.holders.iter().map(BlockerBody::of).collect(),
         /// The last known position in the queue.
@@ -74,10 +78,11 @@ documents! {
 }
 
 /// The HTTP status of a code. A held lock is 423 and never 408, because proxies retry that by
-/// themselves.
+/// themselves. A full limit is 423 too: after 429 clients repeat a request with its key, and would get
+/// the same refusal again.
 pub(crate) fn status_of(code: Code) -> StatusCode {
     match code {
-        codes::HELD | codes::WAIT_TIMEOUT => StatusCode::LOCKED,
+        codes::HELD | codes::WAIT_TIMEOUT | codes::LIMITED => StatusCode::LOCKED,
         codes::CANCELLED
         | codes::NOT_HELD
         | codes::OVER
@@ -98,10 +103,16 @@ pub(crate) fn status_of(code: Code) -> StatusCode {
         | codes::UPGRADE_DEADLOCK
         | codes::DEADLOCK
         | codes::INVITATION_USED
+        | codes::LIMIT_CONFLICT
+        | codes::ITEM_TAKEN
         | codes::WRONG_CLUSTER => StatusCode::CONFLICT,
-        codes::NO_SUCH_TICKET | codes::NO_SUCH_SESSION | codes::UNKNOWN_ZONE | codes::NOT_FOUND => {
-            StatusCode::NOT_FOUND
-        }
+        codes::NO_SUCH_TICKET
+        | codes::NO_SUCH_SESSION
+        | codes::NO_SUCH_LIMIT
+        | codes::NO_SUCH_ITEM
+        | codes::NO_ITEM
+        | codes::UNKNOWN_ZONE
+        | codes::NOT_FOUND => StatusCode::NOT_FOUND,
         codes::SESSION_GONE | codes::INVITATION_OVER => StatusCode::GONE,
         codes::SESSION_BUSY
         | codes::QUOTA
@@ -145,6 +156,7 @@ impl Document {
             holders: Vec::new(),
             position: None,
             capacity: None,
+            limit: None,
             gate: None,
             version: None,
             slot: None,
@@ -192,6 +204,7 @@ impl Problem {
         document.slot = Some(slot);
         match &refusal {
             Refusal::HasCapacity { capacity } => document.capacity = Some(*capacity),
+            Refusal::Limited { limit, .. } => document.limit = Some((**limit).clone()),
             Refusal::FenceBehind { gate } => document.gate = Some(gate.get()),
             Refusal::VersionMoved { now } => document.version = Some(now.to_string()),
             _ => {}

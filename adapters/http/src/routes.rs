@@ -5,13 +5,18 @@ use crate::answers::{
     ConvertedBody, GrantBody, LockBody, LocksBody, ReleasedBody, RenewedBody, WrittenBody,
 };
 use crate::configure::MarkBody;
+use crate::fields::ITEM_BODY_BYTES_MAX;
 use crate::handlers::cluster::{self, ClusterBody};
 use crate::handlers::config::{self, ConfigBody, HistoryBody, MembersBody};
 use crate::handlers::events::EventsBody;
 use crate::handlers::force::{self, ForcedBody, KilledBody};
 use crate::handlers::health::{self, HealthBody};
+use crate::handlers::limits::{self, LimitsBody, OneLimitBody, RemovedLimitBody};
 use crate::handlers::locks;
 use crate::handlers::members::{self, InvitedBody, JoinedBody, NewBody};
+use crate::handlers::queues::{
+    self, ChangedItemBody, FailedAttemptBody, ItemsBody, PushedBody, QueuesBody,
+};
 use crate::handlers::sessions::{
     self, BelongingsBody, ClosedBody, KeptBody, OpenedBody, SessionsBody,
 };
@@ -21,7 +26,7 @@ use crate::handlers::tickets::{self, CancelledBody, PlaceBody, TicketsBody};
 use crate::handlers::users::{self, MeBody, NewKeyBody, UsersBody};
 use crate::handlers::verbs::{self, PassedBody, ResizedBody, TransferredBody, VerifiedBody};
 use crate::handlers::zones;
-use crate::operation::ResponseForm::{Json, JsonOrEvents, JsonOrTicket, Text};
+use crate::operation::ResponseForm::{Json, JsonOrCreated, JsonOrEvents, JsonOrTicket, Text};
 use crate::operation::{ApiOperation, json_of, operations};
 use crate::problem::Problem;
 use crate::receipt::KeySet;
@@ -37,8 +42,10 @@ const CHANGES: &[&str] = &["If-Match", "Idempotency-Key"];
 const CLAIM: &[Code] = &[
     codes::HELD,
     codes::WAIT_TIMEOUT,
+    codes::LIMITED,
     codes::CANCELLED,
     codes::NOT_HELD,
+    codes::OVER,
     codes::HAS_CAPACITY,
     codes::NO_PERMITS,
     codes::NOT_COVERED,
@@ -49,6 +56,22 @@ const CLAIM: &[Code] = &[
     codes::SEARCH_LIMIT,
     codes::TOO_FAST,
 ];
+/// Why a worker may get no item.
+const TAKE: &[Code] = &[
+    codes::NO_ITEM,
+    codes::WAIT_TIMEOUT,
+    codes::CANCELLED,
+    codes::NOT_HELD,
+    codes::OVER,
+    codes::TAINTED,
+    codes::REVOKED,
+    codes::ZONE_CLOSED,
+    codes::TOO_FAST,
+];
+/// Why the end of an attempt may be refused.
+const REPORT: &[Code] = &[codes::NOT_HELD, codes::NO_SUCH_ITEM, codes::FENCE_MISMATCH];
+/// Why an item may be neither retried nor dropped.
+const ITEM: &[Code] = &[codes::NO_SUCH_ITEM, codes::ITEM_TAKEN];
 
 operations! {
     // Locks.
@@ -77,8 +100,8 @@ operations! {
         "Locks that have holders, waiting claims or data, sorted by name.",
         is_basic: true, shows: &["prefix", "limit"];
     POST "/v1/locks" acquireLocks, locks::acquire_many => JsonOrTicket(json_of::<GrantBody>),
-        "Take a lock on pairs, or several locks",
-        "Takes the lock on `key_values`; or `all` of several locks, or none; or, with `any`, one of those that are named or found.",
+        "Take a lock on pairs, several locks, or permits of limits",
+        "Takes the lock on `key_values`; or `all` of several locks, or none; or, with `any`, one of those that are named or found. `limits`, alone or with locks, takes permits of the limits that apply.",
         headers: KEYED, shows: &["key_values", "holder", "ttl"], refuses: CLAIM;
     POST "/v1/locks/{lock}:verify" verifyLock, verbs::verify => Json(json_of::<VerifiedBody>),
         "Check a grant",
@@ -111,6 +134,61 @@ operations! {
         "Change the number of permits of a lock",
         "Holders keep their permits. After a reduction, new claims wait until they fit.",
         headers: KEYED, needs: &["capacity"], refuses: &[codes::NO_PERMITS];
+
+    // Limits.
+    GET "/v1/limits" listLimits, limits::list => Json(json_of::<LimitsBody>),
+        "List limits",
+        "Limits sorted by name, each before its overrides. With `pairs`: the limits that apply to such a claim, which override replaces which limit, the room that is left, and the holders.",
+        shows: &["limit"], refuses: &[codes::QUOTA, codes::INVALID];
+    PUT "/v1/limits/{name}" putLimit, limits::put => JsonOrCreated(json_of::<OneLimitBody>),
+        "Add a limit, or change its maximum",
+        "The limit counts later grants only: `uncounted` says how many earlier ones run. No holder loses permits. The group of a limit cannot be changed.",
+        headers: KEYED, needs: &["group", "max"], refuses: &[codes::LIMIT_CONFLICT];
+    GET "/v1/limits/{name}" showLimit, limits::show => Json(json_of::<OneLimitBody>),
+        "Show a limit", "The limit with its use and its first 100 overrides.",
+        refuses: &[codes::NO_SUCH_LIMIT];
+    DELETE "/v1/limits/{name}" removeLimit, limits::remove => Json(json_of::<RemovedLimitBody>),
+        "Remove a limit", "Removes the limit with its overrides. Holders keep their grants.",
+        headers: KEYED, refuses: &[codes::NO_SUCH_LIMIT];
+    PUT "/v1/limits/{name}/overrides/{override}" putOverride, limits::put => JsonOrCreated(json_of::<OneLimitBody>),
+        "Add an override, or change its maximum",
+        "For claims with the pairs of `group`, such as `repo=\"web\"`, the override counts instead of its limit.",
+        headers: KEYED, needs: &["group", "max"], refuses: &[codes::NO_SUCH_LIMIT, codes::LIMIT_CONFLICT];
+    GET "/v1/limits/{name}/overrides/{override}" showOverride, limits::show => Json(json_of::<OneLimitBody>),
+        "Show an override", "The override with its use.",
+        refuses: &[codes::NO_SUCH_LIMIT];
+    DELETE "/v1/limits/{name}/overrides/{override}" removeOverride, limits::remove => Json(json_of::<RemovedLimitBody>),
+        "Remove an override", "Its limit counts later grants.",
+        headers: KEYED, refuses: &[codes::NO_SUCH_LIMIT];
+
+    // Work queues.
+    POST "/v1/queues/{queue}/items" pushItem, queues::push => Json(json_of::<PushedBody>),
+        "Push an item", "Adds an item to the end of a channel. Queues and channels exist while they have items.",
+        headers: KEYED, shows: &["channel", "data"], body_bytes_max: ITEM_BODY_BYTES_MAX,
+        refuses: &[codes::ZONE_CLOSED, codes::TOO_FAST];
+    POST "/v1/queues/{queue}:take" takeItem, queues::take => JsonOrTicket(json_of::<GrantBody>),
+        "Take an item",
+        "Locks a ready channel, and returns its first `item`. At `location`, the worker renews the lock with its `token`, and reports `:done` or `:fail`. A lost lease counts as a failed attempt, and a release as none.",
+        headers: KEYED, shows: &["holder", "ttl"], refuses: TAKE;
+    POST "/v1/locks/{lock}:done" completeItem, queues::done => Json(json_of::<ChangedItemBody>),
+        "Report an item as done", "Removes the item of the grant from its queue, and releases its channel.",
+        headers: CHANGES, needs: &["Lock-Token"], refuses: REPORT;
+    POST "/v1/locks/{lock}:fail" failAttempt, queues::fail => Json(json_of::<FailedAttemptBody>),
+        "Report a failed attempt",
+        "Releases the channel. The item is retried after 1 s, doubling to 5 min. If its attempts are used up, it is kept as failed for 7 days.",
+        headers: CHANGES, needs: &["Lock-Token"], refuses: REPORT;
+    GET "/v1/queues" listQueues, queues::list => Json(json_of::<QueuesBody>),
+        "List work queues", "The queues that have items, sorted by name.",
+        shows: &["limit"];
+    GET "/v1/queues/{queue}/items" listItems, queues::items => Json(json_of::<ItemsBody>),
+        "List items", "The items of a queue with their data, the oldest first.",
+        shows: &["limit"];
+    POST "/v1/queues/{queue}/items/{item}:retry" retryItem, queues::retry => Json(json_of::<ChangedItemBody>),
+        "Retry an item", "An item that no worker has waits for one at once, with all of its attempts.",
+        headers: KEYED, refuses: ITEM;
+    DELETE "/v1/queues/{queue}/items/{item}" dropItem, queues::remove => Json(json_of::<ChangedItemBody>),
+        "Drop an item", "Removes an item that no worker has.",
+        headers: KEYED, refuses: ITEM;
 
     // Waiting claims, events and sessions.
     GET "/v1/tickets" listTickets, tickets::list => Json(json_of::<TicketsBody>),
@@ -279,8 +357,9 @@ pub(crate) fn find<'a>(
     let is_verb = method == "POST" && first.1.contains(':');
     let verbs = OPERATIONS.iter().filter(|_| is_verb);
     let verbs = verbs.filter_map(|one| one.path.strip_prefix(first.0.path));
-    let verbs: Vec<&str> = verbs.filter(|verb| !verb.is_empty()).collect();
+    let verbs: Vec<&str> = verbs.filter(|verb| verb.starts_with(':')).collect();
     Err(match verbs.split_last() {
+        Some((only, [])) => Problem::not_found(format!("the only action here is {only}")),
         Some((last, others)) => {
             let name = first.0.places().next().unwrap_or_default();
             let others = others.join(", ");

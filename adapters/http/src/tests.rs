@@ -12,11 +12,13 @@ mod face;
 mod hang_up;
 mod hostile;
 mod http2;
+mod limits;
 mod manual;
 mod members;
 mod metrics;
 mod openapi;
 mod operators;
+mod queues;
 mod ready;
 #[cfg(feature = "long-tests")]
 mod schemas;

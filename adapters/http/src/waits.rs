@@ -7,6 +7,8 @@ use crate::problem::{Answered, Problem};
 use std::time::Duration;
 use tenure_core::ids::TicketId;
 use tenure_core::machine::answer::{Answer, Refusal};
+use tenure_core::machine::key::KeyKind;
+use tenure_core::machine::parts::Part;
 use tenure_rt::clock;
 
 /// A request that is answered within this time does not count as waiting.
@@ -37,7 +39,7 @@ impl Context {
         let (ticket, position, slot) = match first {
             (Answer::Queued { ticket, position }, _, slot) => (ticket, Some(position), slot),
             (Answer::Offered { ticket }, _, slot) => (ticket, None, slot),
-            decided => return end(decided, None, warnings),
+            decided => return end(self, decided, None, warnings),
         };
         // Without a wait only a retry is in the queue, and its client wants to know the position.
         if is_async || wait_ms == 0 {
@@ -49,14 +51,14 @@ impl Context {
                     | Answer::Refused(Refusal::NoSuchTicket),
                     ..,
                 ) => Ok(answers::accepted(ticket, position, is_kept, slot)),
-                ended => end(ended, position, warnings),
+                ended => end(self, ended, position, warnings),
             };
         }
         let _waits = self.waits();
         // The log ends the wait (rule 32). If it does not, return the position.
         let patience = Duration::from_millis(wait_ms).saturating_add(self.state().wait_margin);
         match clock::timeout(patience, last(&mut call, ticket)).await {
-            Some(ended) => end(ended?, position, warnings),
+            Some(ended) => end(self, ended?, position, warnings),
             None => {
                 call.returns();
                 Ok(answers::accepted(ticket, position, is_kept, slot))
@@ -79,13 +81,18 @@ pub(crate) async fn last(call: &mut Call<'_>, ticket: TicketId) -> Result<Decide
 
 /// The response to a claim that has ended its wait. `warnings` are for a client that got the lock.
 pub(crate) fn end(
-    (answer, token, slot): Decided,
+    context: &Context,
+    (answer, held, slot): Decided,
     position: Option<u64>,
     warnings: Vec<String>,
 ) -> Answered {
-    match (answer, token) {
-        (Answer::Granted(grant), Some(token)) => {
-            Ok(answers::granted(&grant, &token, slot, warnings))
+    match (answer, held) {
+        (Answer::Granted(grant), Some((token, item))) => {
+            let is_plain = |part: &Part| part.key.kind() == KeyKind::Plain;
+            let is_named = grant.parts.iter().all(is_plain);
+            let location = (!is_named).then(|| context.address_of(grant.key()));
+            let found = (location, item.as_deref());
+            Ok(answers::granted((&grant, &token), found, slot, warnings))
         }
         (Answer::Refused(refusal), _) => Err(Problem::refused(refusal, position, slot)),
         (answer, _) => Err(refused(answer, slot)),

@@ -1,6 +1,7 @@
 //! Past and future events of locks.
 
-use crate::context::{Context, PAGE_DEFAULT, unexpected};
+use crate::context::{Context, unexpected};
+use crate::cursor::PAGE_DEFAULT;
 use crate::document::{ModeBody, documents, fence_of, labelled, lossy, ok, ticket_of};
 use crate::params::Events;
 use crate::problem::{Answered, Problem};

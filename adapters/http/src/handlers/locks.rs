@@ -5,9 +5,10 @@ use crate::any;
 use crate::caller::has_number;
 use crate::claims::{locks_of, warnings};
 use crate::connected;
-use crate::context::{Context, PAGE_DEFAULT, respond, unexpected};
-use crate::cursor::LastLock;
+use crate::context::{Context, respond, unexpected};
+use crate::cursor::{LastLock, PAGE_DEFAULT};
 use crate::document::{labelled, ok};
+use crate::handlers::limits;
 use crate::params::{ClaimOnOne, ClaimParams, Inspect, Lives, requests};
 use crate::problem::{Answered, Problem, refuse_if};
 use bytes::Bytes;
@@ -45,7 +46,7 @@ pub(crate) async fn acquire_many(context: Context, mut claim: Box<ClaimParams>) 
 }
 
 /// Takes locks, or waits in their queues.
-async fn take(context: Context, locks: Parts, claim: Box<ClaimParams>) -> Answered {
+pub(crate) async fn take(context: Context, locks: Parts, claim: Box<ClaimParams>) -> Answered {
     let context = context.signed_by(claim.claimant()?);
     let (key, warnings) = (claim.public_key, claim.warnings());
     let numbered = (claim.session, claim.seq, claim.done_through);
@@ -64,10 +65,15 @@ async fn take(context: Context, locks: Parts, claim: Box<ClaimParams>) -> Answer
         return Err(Problem::missing("Idempotency-Key", detail));
     }
     let is_connected = matches!(claim.ttl, Some(Lives::Connected));
+    let explained = claim.limits.clone().filter(|_| context.explains());
     let acquire = claim.acquire(locks, &context)?;
+    let detail = "a lock with ttl=connection can't have a key, a session or `async`";
+    let is_bound = is_async || key.is_some() || is_kept;
+    refuse_if(is_connected && is_bound, "ttl", detail)?;
+    if let Some(pairs) = explained {
+        return Box::pin(limits::explain(&context, (client, acquire), pairs)).await;
+    }
     if is_connected {
-        let detail = "a lock with ttl=connection can't have a key, a session or `async`";
-        refuse_if(is_async || key.is_some() || is_kept, "ttl", detail)?;
         return Box::pin(connected::acquire(&context, acquire, warnings)).await;
     }
     let wait_ms = acquire.wait_ms;

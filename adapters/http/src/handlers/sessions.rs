@@ -9,8 +9,8 @@
 
 use crate::answers::GrantBody;
 use crate::claims::warnings;
-use crate::context::{Context, PAGE_DEFAULT, heard, refused, respond, unexpected};
-use crate::cursor::Cursors;
+use crate::context::{Context, heard, refused, respond, unexpected};
+use crate::cursor::{Cursors, PAGE_DEFAULT};
 use crate::document::{documents, labelled, lossy, ok, texts};
 use crate::handlers::tickets::WaitingBody;
 use crate::params::{Lives, requests};
@@ -153,7 +153,7 @@ pub(crate) async fn open(context: Context, fields: Box<OpenSession>) -> Answered
     };
     let mut call = context.call(context.keyed()?, ask)?;
     match heard(&mut call).await? {
-        (Answer::SessionOpened { session, ttl_ms }, Some(secret), slot) => {
+        (Answer::SessionOpened { session, ttl_ms }, Some(secret), _, slot) => {
             let mut warnings = warnings([("ttl", fields.ttl.and_then(Lives::span))]);
             if let Some(Err(why)) = pairs(&identifier) {
                 warnings.push(format!("`identifier` is plain text, not pairs: {why}"));
@@ -162,7 +162,7 @@ pub(crate) async fn open(context: Context, fields: Box<OpenSession>) -> Answered
             let body = OpenedBody::of(session, secret, ttl_ms, &identifier, warnings);
             Ok(ok(slot, &body))
         }
-        (answer, _, slot) => Err(refused(answer, slot)),
+        (answer, .., slot) => Err(refused(answer, slot)),
     }
 }
 

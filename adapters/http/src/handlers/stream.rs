@@ -6,7 +6,8 @@
 //! watch and its page.
 
 use super::events::{EventBody, page, scope};
-use crate::context::{Context, PAGE_DEFAULT, unexpected};
+use crate::context::{Context, unexpected};
+use crate::cursor::PAGE_DEFAULT;
 use crate::document::{NO_STORE, labelled};
 use crate::lasting::lasting;
 use crate::pages::EventText;

@@ -2,8 +2,8 @@
 
 use crate::answers::WaiterBody;
 use crate::caller::has_number;
-use crate::context::{Context, PAGE_DEFAULT, respond, unexpected};
-use crate::cursor::Cursors;
+use crate::context::{Context, respond, unexpected};
+use crate::cursor::{Cursors, PAGE_DEFAULT};
 use crate::document::{documents, fence_of, labelled, lossy, ok, ticket_of};
 use crate::params::requests;
 use crate::problem::{Answered, Problem};

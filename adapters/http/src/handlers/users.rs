@@ -64,7 +64,8 @@ documents! {
     /// A right that a rule gives.
     struct RightBody<'a> of(shared: &'a Shared, right: &Right) {
         verb: &'static str = right.verb.name(),
-        /// The locks. `*` at the end stands for the rest of a name.
+        /// The locks. `*` at the end stands for the rest of a name, and `{_queue="deploys", *}` for all
+        /// locks with these pairs.
         locks: String = locks_text(&right.locks),
         /// The zone of the locks. `*` stands for all zones.
         zone: &'a str =
@@ -247,8 +248,7 @@ fn is_known(shared: &Shared, user: &str) -> Result<(), Problem> {
 }
 
 /// What a right can be.
-const RIGHTS: &str =
-    "expected read, lock or force with the locks, such as `lock deploy/*`; or admin";
+const RIGHTS: &str = "expected read, lock or force with the locks, such as `lock deploy/*` or `lock {_queue=\"deploys\", *}`; or admin";
 
 /// The maximum number of locks and the rate, as a request names them.
 type UserQuotaFields = [Option<Option<NonZeroU32>>; 2];

@@ -24,6 +24,8 @@ pub(super) enum ValueSyntax {
     One(&'static [&'static str]),
     /// JSON with this schema.
     Json(&'static str),
+    /// Text, or JSON with this schema. The example is text.
+    TextOr(&'static str),
 }
 
 /// The description of a field, a header, or a part of an address.
@@ -93,6 +95,10 @@ impl FieldSpec {
             ValueSyntax::Flag => json!({"type": "boolean"}),
             ValueSyntax::One(of) => json!({"type": "string", "enum": of}),
             ValueSyntax::Json(schema) => serde_json::from_str(schema).expect("it is JSON"),
+            ValueSyntax::TextOr(schema) => {
+                let schema: Value = serde_json::from_str(schema).expect("it is JSON");
+                json!({"anyOf": [{"type": "string"}, schema]})
+            }
         };
         schema["description"] = self.about.into();
         schema
@@ -143,6 +149,10 @@ pub(crate) struct Parameter<T> {
 impl<T> Parameter<T> {
     pub(crate) const fn name(&self) -> &'static str {
         self.field.name
+    }
+
+    pub(crate) const fn spec(&self) -> FieldSpec {
+        self.field
     }
 
     /// Reads a value, which messages call `label`.

@@ -39,7 +39,7 @@ fn of_one(field: &FieldSpec, json: &RawValue) -> Result<Part, Problem> {
         let count = |label| values::permits(&field.called(label), RawField::Json(raw));
         let is_twice = match &*name {
             "lock" => key.replace(of_name(raw)?).is_some(),
-            "key_values" => key.replace(keys::of_pairs(raw)?).is_some(),
+            "key_values" => key.replace(keys::of_pairs("key_values", raw)?).is_some(),
             "mode" => mode
                 .replace(values::mode(&field.called("all.mode"), value)?)
                 .is_some(),

@@ -9,7 +9,9 @@
 )]
 
 use super::field::FieldParser::{self, By, Checked, Parsed};
-use super::field::ValueSyntax::{Bound, Digits, Flag, Json, Number, One, Pattern, Text, Time};
+use super::field::ValueSyntax::{
+    Bound, Digits, Flag, Json, Number, One, Pattern, Text, TextOr, Time,
+};
 use super::field::{FieldSpec, Parameter};
 use super::parts;
 use super::values::{self, Lives, Pick, ROLES};
@@ -17,16 +19,16 @@ use std::num::NonZeroU32;
 use tenure_core::config::{Access, Enforcement, Role};
 use tenure_core::ids::{Fence, NodeId, RequestSeq, TicketId, Version};
 use tenure_core::limits::{
-    ADDRESS_BYTES_MAX, FIXED_MS_MAX, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX, LOCATION_BYTES_MAX,
-    LOCK_DELAY_MS_MAX, NAME_BYTES_MAX, PAGE_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX,
-    REASON_BYTES_MAX, SELECTOR_BYTES_MAX, TAGS_BYTES_MAX, VALUE_BYTES_MAX, WAIT_MS_MAX,
-    ZONE_NAME_BYTES_MAX,
+    ADDRESS_BYTES_MAX, FIXED_MS_MAX, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX, ITEM_BYTES_MAX,
+    ITEM_DELAY_MS_MAX, LOCATION_BYTES_MAX, LOCK_DELAY_MS_MAX, NAME_BYTES_MAX, PAGE_MAX,
+    PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX, SELECTOR_BYTES_MAX,
+    TAGS_BYTES_MAX, VALUE_BYTES_MAX, WAIT_MS_MAX, ZONE_NAME_BYTES_MAX,
 };
 use tenure_core::machine::command::Mode;
 use tenure_core::machine::key::Key;
 use tenure_core::machine::parts::Parts;
 use tenure_core::machine::tags::Tags;
-use tenure_core::query::{EventId, Order, Selector};
+use tenure_core::query::{ChannelOrder, EventId, Group, ItemState, Order, Selector};
 use tenure_core::token::{PublicKey, SessionText, Signature, TokenText};
 use tenure_core::values::{Span, bare, flag, number};
 
@@ -36,17 +38,24 @@ const FLAG: FieldParser<bool> = Parsed(flag, "expected true or false");
 const BOUND: FieldParser<Option<u64>> = Parsed(values::bound, "expected a number, or \"none\"");
 const SELECTOR: FieldParser<Selector> =
     Checked(|text| Selector::parse(text).map_err(|it| it.to_string()));
+const ORDER: FieldParser<Order> = Checked(|text| Order::parse(text).map_err(|it| it.to_string()));
 const SEQ: FieldParser<RequestSeq> =
     Parsed(values::seq, "expected the number of a request: 1, 2, 3 …");
 
 /// A duration such as `1500`, `90s`, `1m30s` or `1.5h`, or a word for a lock without one.
 const TTL: &str = r"^([0-9]+|([0-9]+(\.[0-9]+)?(ms|s|m|h|d))+|none|connection)$";
 
+/// The name of a limit, an override or a work queue.
+const NAME: &str = "^[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}$";
+
 /// The schema of typed pairs.
 const PAIRS: &str = r#"{"type": "object", "minProperties": 1, "additionalProperties": {
     "type": "object", "required": ["type", "value"], "additionalProperties": false, "properties": {
         "type": {"enum": ["u8", "u16", "u32", "u64", "i8", "i16", "i32", "i64", "f32", "f64", "string", "bytes"]},
         "value": {"type": ["string", "number"]}}}}"#;
+/// The schema of the group of a limit.
+const GROUP: &str = r#"{"type": ["array", "object"], "minItems": 1, "items": {"type": "string"},
+    "minProperties": 1, "additionalProperties": {"type": ["object", "null"]}}"#;
 /// The schema of a list of locks with their modes.
 const LOCKS: &str = r#"{"type": "array", "minItems": 1, "maxItems": 64, "items": {
     "type": "object", "additionalProperties": false, "properties": {
@@ -81,6 +90,17 @@ macro_rules! variants {
     )*};
 }
 
+/// Fields with the name of another one, and a meaning of their own.
+macro_rules! namesakes {
+    ($($namesake:ident as $field:ident: $type:ty = $read:expr, $form:expr, $example:literal, $about:literal;)*) => {$(
+        pub(crate) type $namesake = $type;
+        pub(crate) const $namesake: Parameter<$type> = Parameter {
+            field: FieldSpec::new($field.name(), $form, $example, $about),
+            read: $read,
+        };
+    )*};
+}
+
 macro_rules! places {
     ($($name:literal, $form:expr, $example:literal, $about:literal;)*) => {
         /// What is only in addresses and headers.
@@ -95,6 +115,10 @@ macro_rules! places {
 places! {
     "ticket", Digits, "77", "A waiting claim: the `ticket` of an answer.";
     "member", Digits, "3", "The number of a server.";
+    "name", Pattern(NAME), "per-repo", "The name of a limit.";
+    "override", Pattern(NAME), "web", "The name of an override of the limit.";
+    "queue", Pattern(NAME), "deploys", "The name of a work queue.";
+    "item", Digits, "77", "The `item` of another answer.";
     "Idempotency-Key", Text(255), "deploy-4711",
         "Identifies the request: a retry with the same key within 60 s, at any server, is never executed twice.";
     "If-Match", Pattern("^\"?[0-9]+\"?$"), r#""17""#,
@@ -138,7 +162,7 @@ fields! {
     mode: Mode = By(values::mode), One(&["exclusive", "shared", "nl", "cr", "cw", "pr", "pw", "ex"]), "exclusive",
         "The mode of the lock. Default: `exclusive`.";
     permits: u32 = By(values::permits), Number(1, PERMITS_MAX as u64), "1",
-        "The number of permits to take, of the lock's `capacity`.";
+        "The number of permits to take, of the lock's `capacity`. In a claim with `limits` and no `capacity`: of each limit; default: 1.";
     capacity: u32 = By(values::permits), Number(1, PERMITS_MAX as u64), "3", "The number of permits that the lock has.";
     r#async: bool = FLAG, Flag, "true", "Answer 202 at once if the claim has to wait.";
     lock_delay: Span = Checked(values::time::<LOCK_DELAY_MS_MAX>), Time, "5s",
@@ -180,7 +204,7 @@ fields! {
         "The operator's name, for people. Default: the client's IP address. Of a user it is always the user's name.";
     hard: bool = FLAG, Flag, "true", "Required, as a confirmation: the lock is taken although its holder may still rely on it.";
     after: Span = Checked(values::time::<WAIT_MS_MAX>), Time, "10m", "How long the holder has to finish; at most 24 h.";
-    sort: Order = Checked(|text| Order::parse(text).map_err(|why| why.to_string())),
+    sort: Order = ORDER,
         Text(NAME_BYTES_MAX), "-till", "Sort by the values of these pairs, by `waiting()`, by `random(NUMBER)`, or by `round-robin(NAME)`, which begins after that lock.";
     limit: usize = By(values::count), Number(1, PAGE_MAX as u64), "10", "The maximum number of entries. Default: 100.";
     cursor: String = PLAIN, Text(NAME_BYTES_MAX), "5b1c3a2e-6465",
@@ -201,7 +225,7 @@ fields! {
     user: String = PLAIN, Text(PRINCIPAL_BYTES_MAX), "ci",
         "The name of a user. For rights, also a prefix and `*`, or a service and all of its users: `dfs+*`.";
     right: String = PLAIN, Text(NAME_BYTES_MAX), "lock deploy/*",
-        "A right: `read`, `lock` or `force` with the locks, where `*` at the end stands for the rest of a name; or `admin`, for everything.";
+        "A right: `read`, `lock` or `force` with the locks, where `*` at the end stands for the rest of a name, and `{_queue=\"deploys\", *}` for all locks with these pairs; or `admin`, for everything.";
     max_locks: Option<NonZeroU32> = Parsed(values::bound, "expected a number from 1, or none"), Bound, "100",
         "The most locks that the user can hold and wait for, in each zone. Only for a right to `lock`.";
     only: bool = FLAG, Flag, "true", "Invalidate the user's other API keys.";
@@ -227,6 +251,28 @@ fields! {
         "The first digits of an invitation's hash, from the list of members.";
     id: NodeId = By(values::member), Digits, "3", "The number of a member that was added.";
     heartbeat: bool = FLAG, Flag, "true", "Send an event every 15 s, also while nothing happens.";
+    limits: Key = By(values::limited), TextOr(PAIRS), r#"repo="web", user="ann""#,
+        "Also take permits of all limits that apply to these pairs, given like `key_values` or as text: `repo=\"web\", user=\"ann\"`.";
+    pairs: Key = By(values::limited), Text(SELECTOR_BYTES_MAX), r#"repo="web", user="ann""#,
+        "Only the limits that apply to a claim with these pairs, with their use for these values, on one page.";
+    group: Group = By(values::group), TextOr(GROUP), "repo",
+        "The pairs that a claim must have: `user, kind=\"build\"`. Each value of a name without one is counted separately. In JSON also a list of names, or typed pairs with `null` for such a name. An override has the pairs of its limit too.";
+    max: Option<u32> = Checked(values::maximum), Bound, "3",
+        "The most permits at once for each combination of values, up to 2^30. `0` denies; `none` counts without a bound.";
+    channel: Key = By(values::pair_list), TextOr(PAIRS), r#"kind="web", name="cart""#,
+        "The pairs of the channel, given like `key_values` or as text: `kind=\"web\", name=\"cart\"`. Default: the channel without pairs.";
+    data: String = By(values::text), Text(ITEM_BYTES_MAX), "version 2", "The data of the item, as text of at most 16 KiB.";
+    data_hex: Vec<u8> = Checked(values::hex), Pattern("^([0-9a-fA-F]{2})*$"), "00ff",
+        "Instead of `data`: at most 16 KiB of any bytes, in hex digits.";
+    replace: bool = FLAG, Flag, "true",
+        "Update the last item of the channel instead of adding one. If a worker has that item, the new one follows it.";
+    delay: Span = Checked(values::time::<ITEM_DELAY_MS_MAX>), Time, "10m", "The time until the item joins its channel; at most a year.";
+    attempts: Option<NonZeroU32> = Parsed(values::bound, "expected a number from 1, or none"), Pattern("^([1-9][0-9]*|none)$"), "3",
+        "The most attempts, after which the item is kept as failed. `none`: it is retried without end. Default: 10.";
+    retry: bool = Parsed(values::is_back, "expected front or back"), One(&["front", "back"]), "back",
+        "The position of the item in its channel after a failed attempt. Default: `front`.";
+    order: ChannelOrder = Parsed(values::order, "expected oldest, round-robin, random or priority"),
+        One(&["oldest", "round-robin", "random", "priority"]), "round-robin", "The order among the ready channels. Default: `oldest`.";
 }
 
 variants! {
@@ -234,4 +280,14 @@ variants! {
     key_ttl: Span = Parsed(|text| Span::parse(text).ok(), "expected a duration, such as 90d"), ttl;
     invite_ttl: Span = Parsed(|text| Span::parse(text).ok(), "expected a duration, such as 1h"), ttl;
     leader: NodeId = Parsed(values::node, "expected the id of a member"), to;
+}
+
+namesakes! {
+    row_selector as selector: Selector = SELECTOR, Text(SELECTOR_BYTES_MAX), r#"kind="web""#,
+        "Only matching pairs, such as `kind=\"web\"`. A limit has the pairs of its group and `_limit`, a channel its own and `_queue`, and a queue only `_queue`.";
+    row_sort as sort: Order = ORDER, Text(NAME_BYTES_MAX), "-kind", "Sort by the values of these pairs, or by `random(NUMBER)`.";
+    item_state as state: ItemState = Parsed(values::item_state, "expected waiting, delayed, retrying, taken or failed"),
+        One(&["waiting", "delayed", "retrying", "taken", "failed"]), "failed", "Only items in this state.";
+    item_priority as priority: u8 = By(values::count), Number(0, PRIORITY_MAX as u64), "0",
+        "Workers that ask for the order `priority` get higher ones first. Default: 0.";
 }

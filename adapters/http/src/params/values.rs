@@ -4,13 +4,15 @@ use super::field::FieldSpec;
 use crate::fields::RawField;
 use crate::keys;
 use crate::problem::Problem;
+use crate::willow;
 use std::str::FromStr;
 use tenure_core::config::Role;
 use tenure_core::ids::{NodeId, RequestSeq};
-use tenure_core::limits::{PERMITS_MAX, TTL_MS_MAX, TTL_MS_MIN};
+use tenure_core::limits::{ITEM_BYTES_MAX, PERMITS_MAX, TTL_MS_MAX, TTL_MS_MIN};
 use tenure_core::machine::command::Mode;
 use tenure_core::machine::key::Key;
 use tenure_core::machine::tags::Tags;
+use tenure_core::query::{ChannelOrder, Group, ItemState};
 use tenure_core::token::PublicKey;
 use tenure_core::values::{Address, Span, bare, number};
 
@@ -19,7 +21,75 @@ pub(crate) const ROLES: &str = "expected voter, quorum-only or observer";
 
 pub(super) fn pairs(field: &FieldSpec, value: RawField<'_>) -> Result<Key, Problem> {
     let detail = "pairs have types: send them as JSON";
-    keys::of_pairs(value.json(field.name(), detail)?)
+    keys::of_pairs(field.name(), value.json(field.name(), detail)?)
+}
+
+/// Typed pairs in JSON, or their text.
+pub(super) fn pair_list(field: &FieldSpec, value: RawField<'_>) -> Result<Key, Problem> {
+    let name = field.name();
+    if let Some(json) = value.structured() {
+        return keys::of_pairs(name, json);
+    }
+    let wrong = |why| {
+        Problem::bad_value(
+            name,
+            format!(r#"{why}: write pairs like repo="web", shard=5u8"#),
+        )
+    };
+    Key::from_pair_list(&value.text(name)?).map_err(wrong)
+}
+
+/// The pairs of a claim for limits.
+pub(super) fn limited(field: &FieldSpec, value: RawField<'_>) -> Result<Key, Problem> {
+    let checked = value.structured().and_then(willow::checked_pairs);
+    pair_list(field, checked.map_or(value, RawField::Json))
+}
+
+pub(super) fn group(field: &FieldSpec, value: RawField<'_>) -> Result<Group, Problem> {
+    let name = field.name();
+    if let Some(json) = value.structured() {
+        return keys::of_group(name, json);
+    }
+    let wrong = |why| {
+        Problem::bad_value(
+            name,
+            format!(r#"{why}: write a group like user, kind="build""#),
+        )
+    };
+    Group::from_text(&value.text(name)?).map_err(wrong)
+}
+
+/// The maximum of a limit, or nothing for `none`.
+pub(super) fn maximum(text: &str) -> Result<Option<u32>, String> {
+    let max = bound(text).filter(|max| *max <= Some(PERMITS_MAX));
+    max.ok_or_else(|| format!("expected a number from 0 to {PERMITS_MAX}, or none"))
+}
+
+/// The data of an item in hex digits, which may be in several lines.
+pub(super) fn hex(text: &str) -> Result<Vec<u8>, String> {
+    let digits: String = bare(text).split_whitespace().collect();
+    match keys::from_hex(&digits).ok_or("expected two hex digits for each byte")? {
+        bytes if bytes.len() <= ITEM_BYTES_MAX => Ok(bytes),
+        bytes => Err(format!(
+            "it has {} bytes; the maximum is {ITEM_BYTES_MAX}",
+            bytes.len()
+        )),
+    }
+}
+
+pub(super) fn order(text: &str) -> Option<ChannelOrder> {
+    ChannelOrder::named(&bare(text).to_ascii_lowercase().replace('_', "-"))
+}
+
+pub(super) fn item_state(text: &str) -> Option<ItemState> {
+    let is_it = |state: &ItemState| bare(text).eq_ignore_ascii_case(state.name());
+    ItemState::ALL.into_iter().find(is_it)
+}
+
+/// Whether an item is retried at the back of its channel.
+pub(super) fn is_back(text: &str) -> Option<bool> {
+    let is = |word| bare(text).eq_ignore_ascii_case(word);
+    (is("back") || is("front")).then(|| is("back"))
 }
 
 /// Any text. The node checks it.
@@ -145,9 +215,9 @@ pub(super) fn role(name: &str) -> Option<Role> {
 
 /// A number, or nothing for `none`.
 pub(super) fn bound<T: FromStr>(text: &str) -> Option<Option<T>> {
-    match text {
-        "none" => Some(None),
-        text => number(text).map(Some),
+    match bare(text).eq_ignore_ascii_case("none") {
+        true => Some(None),
+        false => number(text).map(Some),
     }
 }
 

@@ -311,6 +311,7 @@ fn queued() -> Reply {
             position: 3,
         },
         token: None,
+        item: None,
         slot: Slot::new(9),
         unheard: None,
     }

@@ -146,23 +146,23 @@ fn granted() -> Vec<(&'static str, Response)> {
     vec![
         (
             "granted",
-            answers::granted(&grant(), &word(), SLOT, Vec::new()),
+            answers::granted((&grant(), &word()), (None, None), SLOT, Vec::new()),
         ),
         (
             "granted, to a session",
-            answers::granted(&entered, &word(), SLOT, Vec::new()),
+            answers::granted((&entered, &word()), (None, None), SLOT, Vec::new()),
         ),
         (
             "granted, static",
-            answers::granted(&fixed, &word(), SLOT, Vec::new()),
+            answers::granted((&fixed, &word()), (None, None), SLOT, Vec::new()),
         ),
         (
             "granted, to an end",
-            answers::granted(&ends, &word(), SLOT, Vec::new()),
+            answers::granted((&ends, &word()), (None, None), SLOT, Vec::new()),
         ),
         (
             "granted, replayed",
-            answers::granted(&replayed, &word(), SLOT, Vec::new()),
+            answers::granted((&replayed, &word()), (None, None), SLOT, Vec::new()),
         ),
     ]
 }

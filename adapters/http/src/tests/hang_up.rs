@@ -150,6 +150,7 @@ fn granted(unheard: Option<Unheard>) -> Reply {
     Reply::Decided {
         answer: Answer::Granted(grant),
         token: Some(token(7)),
+        item: None,
         slot: Slot::new(9),
         unheard,
     }
@@ -175,6 +176,7 @@ fn what_could_not_be_given_back_is_tried_again() {
             let done = Reply::Decided {
                 answer: Answer::Refused(Refusal::NotHeld),
                 token: None,
+                item: None,
                 slot: Slot::new(10),
                 unheard: None,
             };

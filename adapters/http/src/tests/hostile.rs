@@ -5,7 +5,7 @@ use super::http2::serve_one;
 use super::sockets::{exchange, serve_at_free_port};
 use super::world::{World, test};
 use crate::connection::HEAD_PATIENCE;
-use crate::fields::read_within;
+use crate::fields::{BODY_BYTES_MAX, read_within};
 use crate::lasting::lasting;
 use axum::http::Method;
 use axum::response::Response;
@@ -332,7 +332,7 @@ fn a_body_that_never_ends_is_not_waited_for() {
     test(async {
         let (_open, more) = mpsc::channel(1);
         let endless = lasting(Response::new("holder=".into()), more).into_body();
-        let read = read_within(endless, Duration::from_millis(20)).await;
+        let read = read_within(endless, BODY_BYTES_MAX, Duration::from_millis(20)).await;
         assert!(read.is_err());
     });
 }

@@ -2,6 +2,7 @@
 
 use super::world::{Got, World, test};
 use axum::http::Method;
+use std::collections::BTreeMap;
 use std::str::FromStr;
 use std::sync::Arc;
 use tenure_rt::spawn;
@@ -134,44 +135,31 @@ fn run_all(page: &str) -> usize {
     let mut ran = 0;
     test(async {
         let world = World::real().await;
-        let (mut token, mut fence, mut secret) = (String::new(), String::new(), String::new());
-        let (mut ticket, mut session) = (String::new(), String::new());
-        let mut api_key = String::new();
+        let mut variables = BTreeMap::<String, String>::new();
         let mut lines = page.lines();
         while let Some(line) = lines.next() {
             let Some(command) = line.strip_prefix("$ curl ") else {
                 continue;
             };
             // A shell replaces variables in double quotes.
-            let quoted = format!("'Lock-Token: {token}'");
-            let mut command = command.replace("\"Lock-Token: $TOKEN\"", &quoted);
-            for (name, value) in [
-                ("$FENCE", &fence),
-                ("$TICKET", &ticket),
-                ("$SECRET", &secret),
-                ("$SESSION", &session),
-                ("$API_KEY", &api_key),
-            ] {
-                if command.contains(name) {
-                    command = command.replace(name, value).replace('"', "'");
+            let mut command = command.replace("\"Lock-Token: $TOKEN\"", "'Lock-Token: $TOKEN'");
+            for (name, value) in &variables {
+                if command.contains(name) && name != "$TOKEN" {
+                    command = command.replace('"', "'");
                 }
+                command = command.replace(name, value);
             }
             let got = run(&world, &command).await;
-            if let Some(fresh) = got.json()["token"].as_str() {
-                fresh.clone_into(&mut token);
-                fence = got.json()["fence"].to_string();
+            let answer = got.json();
+            for name in [
+                "token", "ticket", "secret", "session", "api_key", "location", "item",
+            ] {
+                if let Some(fresh) = answer[name].as_str() {
+                    variables.insert(format!("${}", name.to_uppercase()), fresh.to_owned());
+                }
             }
-            if let Some(fresh) = got.json()["ticket"].as_str() {
-                fresh.clone_into(&mut ticket);
-            }
-            if let Some(fresh) = got.json()["secret"].as_str() {
-                fresh.clone_into(&mut secret);
-            }
-            if let Some(fresh) = got.json()["session"].as_str() {
-                fresh.clone_into(&mut session);
-            }
-            if let Some(fresh) = got.json()["api_key"].as_str() {
-                fresh.clone_into(&mut api_key);
+            if answer["token"].is_string() {
+                variables.insert("$FENCE".to_owned(), answer["fence"].to_string());
             }
             let expected = lines.next().expect("an answer follows");
             let text = got.text.trim_end();
@@ -253,6 +241,11 @@ fn every_route_has_its_example() {
         "GET /v1/events",
         "GET /v1/locks",
         "POST /v1/locks",
+        "PUT /v1/limits/{name}",
+        "GET /v1/limits",
+        "POST /v1/queues/{queue}/items",
+        "POST /v1/queues/{queue}:take",
+        "GET /v1/queues",
         "GET /v1/cluster",
         "GET /v1/config",
         "PATCH /v1/config",

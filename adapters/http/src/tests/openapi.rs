@@ -3,6 +3,7 @@
 
 use super::world::{Got, World, test};
 use crate::address::is_of_zone;
+use crate::ask::escaped;
 use crate::openapi::DOCUMENT;
 use crate::operation::ApiOperation;
 use crate::routes::{OPERATIONS, find};
@@ -132,7 +133,15 @@ async fn world_of_examples() -> (World, BTreeMap<&'static str, String>) {
         (joined.json()["id"].as_u64(), added.json()["id"].as_u64()),
         (Some(2), Some(3))
     );
+    for limit in ["per-repo", "per-repo/overrides/web"] {
+        let limit = format!("/v1/limits/{limit}?group=repo&max=3");
+        assert_eq!(world.ask(Method::PUT, &limit, &[], "").await.status, 201);
+    }
     let given = [
+        (
+            "item",
+            world.post("/v1/queues/deploys/items").await.str("item"),
+        ),
         ("Lock-Token", alice.str("token")),
         ("fence", alice.json()["fence"].to_string()),
         ("ticket", bob.str("ticket")),
@@ -156,6 +165,11 @@ fn every_example_does_what_it_says() {
                 "acquireLock" => drop(given.insert("lock", "deploy/eu".to_owned())),
                 "addUser" => drop(given.insert("user", "ann".to_owned())),
                 "approveMember" => drop(given.insert("member", "2".to_owned())),
+                "completeItem" | "failAttempt" => {
+                    let taken = world.post("/v1/queues/deploys:take").await;
+                    given.insert("lock", escaped(&taken.str("lock")));
+                    given.insert("Lock-Token", taken.str("token"));
+                }
                 _ => {}
             }
             let headers = operation.all_headers();
@@ -252,6 +266,7 @@ fn a_misspelled_verb_is_answered_with_those_that_there_are() {
             ),
             ("/v1/sessions/1:x", ":keepalive and :kill"),
             ("/v1/users/cert:ci:x", ":key, :allow and :disallow"),
+            ("/v1/queues/q/items/7:x", "the only action here is :retry"),
             ("/v1/locks/a:x?capacity=2", "unknown action `:x`"),
         ] {
             let got = world.post(address).await;
@@ -284,4 +299,14 @@ fn reads_of_the_configuration_list_the_parameter_stale() {
         let parameters = &DOCUMENT["paths"][format!("/v1/{path}")]["get"]["parameters"];
         assert_eq!(parameters[0]["name"], "stale", "{path}");
     }
+}
+
+#[test]
+fn a_name_with_two_meanings_is_described_for_each_operation() {
+    let items = &DOCUMENT["paths"]["/v1/queues/{queue}/items"]["get"]["parameters"];
+    assert_eq!(items[1]["name"], "state");
+    assert_eq!(items[1]["schema"]["enum"][0], "waiting");
+    let zone = &DOCUMENT["paths"]["/v1/zones/{zone}"]["put"]["requestBody"]["content"];
+    let state = &zone["application/json"]["schema"]["properties"]["state"];
+    assert_eq!(state["enum"][0], "open");
 }

@@ -250,14 +250,23 @@ fn allowed(operation: &str) -> [bool; 4] {
     match operation {
         // Operations with a secret of their own as the proof, and those that return no secrets.
         "showCluster" | "showMe" | "isAlive" | "isReady" | "listKeys" | "releaseLock"
-        | "joinCluster" | "closeSession" | "showSession" => [true; 4],
+        | "joinCluster" | "closeSession" | "showSession" | "completeItem" | "failAttempt" => {
+            [true; 4]
+        }
         "showLock" | "listLocks" | "verifyLock" | "listTickets" | "showTicket" | "listEvents"
         | "listSessions" => [true; 4],
         "acquireLock" | "acquireLocks" | "renewLock" | "transferLock" | "writeOnLock"
         | "passGate" | "resizeLock" | "cancelTicket" | "openSession" | "keepSessionAlive" => {
             [false, true, false, true]
         }
-        "revokeLock" | "forceUnlock" | "killSession" => [false, false, true, true],
+        "listLimits" | "showLimit" | "showOverride" | "listQueues" | "listItems" => [true; 4],
+        "pushItem" | "takeItem" => [false, true, false, true],
+        "putLimit" | "removeLimit" | "putOverride" | "removeOverride" => {
+            [false, false, false, true]
+        }
+        "revokeLock" | "forceUnlock" | "killSession" | "retryItem" | "dropItem" => {
+            [false, false, true, true]
+        }
         "showConfig" | "listChanges" | "listMembers" | "listServers" | "showServer"
         | "showMetrics" | "listUsers" => [false, false, false, true],
         "transferLeader" | "changePolicy" | "putZone" | "moveMember" | "removeMember"

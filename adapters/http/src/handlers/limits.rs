@@ -1,0 +1,205 @@
+//! Limits and their overrides: set, show, list and remove them, and explain a claim for them.
+
+use crate::context::{Context, refused, respond, unexpected};
+use crate::document::{JSON, document, documents, labelled, ok};
+use crate::explain::forecast;
+use crate::fields::RawField;
+use crate::limit_use::LimitBody;
+use crate::params::{FieldSpec, Inspect, Label, RequestFields, Set, requests};
+use crate::problem::{Answered, Problem, refuse_if};
+use crate::willow;
+use axum::http::StatusCode;
+use tenure_core::ids::Slot;
+use tenure_core::machine::answer::{Answer, Refusal};
+use tenure_core::machine::command::{Acquire, Client};
+use tenure_core::machine::key::{Key, check_name};
+use tenure_core::node::input::{Ask, Query};
+use tenure_core::node::output::{Failure, Reply};
+use tenure_core::query::{LimitQuery, LimitView, Paging, RowPage};
+
+/// The overrides that are shown with their limit.
+const OVERRIDES_SHOWN_MAX: usize = 100;
+
+requests! {
+    LimitsParams { pairs, row_selector, row_sort, limit, cursor, stale }
+    LimitParams { group, max }
+}
+
+/// The fields of a limit, which may be spelled like those of a rule of Willow.
+#[derive(Default)]
+pub(crate) struct LimitOrRule {
+    fields: LimitParams,
+    /// The name in the body, which a rule has.
+    name: Option<String>,
+}
+
+impl RequestFields for LimitOrRule {
+    const LIST: &'static [&'static str] = LimitParams::LIST;
+    const DESCRIBED: &'static [FieldSpec] = LimitParams::DESCRIBED;
+
+    fn set(&mut self, name: &str, label: Label, value: RawField<'_>) -> Set {
+        match name {
+            "GroupBy" => self.fields.set("group", Some("GroupBy"), value),
+            "Limit" => self.fields.set("max", Some("Limit"), willow::max(value)),
+            "Name" => Some(value.text("Name").map(|it| self.name = Some(it.into()))),
+            // Willow's own description has the second spelling.
+            "Selection" | "Seletion" => {
+                let detail = "it must be {}: a pair with a value in the group selects claims";
+                Some(refuse_if(!willow::selects_all(&value), "Selection", detail))
+            }
+            _ => self.fields.set(name, label, value),
+        }
+    }
+}
+
+documents! {
+    /// A page of limits and overrides.
+    struct LimitsBody<'a> {
+        limits: Vec<LimitBody<'a>>,
+        /// The cursor of the next page, if there is one.
+        cursor?: Option<String>,
+    }
+
+    /// A limit with its overrides, or an override.
+    struct OneLimitBody<'a> of(limit: &'a LimitView, overrides: &'a [LimitView]) {
+        #[serde(flatten)]
+        limit: LimitBody<'a> = LimitBody::of(limit),
+        /// The first 100 overrides of a limit.
+        overrides?: Vec<LimitBody<'a>> = overrides.iter().map(LimitBody::of).collect(),
+    }
+
+    /// A limit or an override that was removed.
+    struct RemovedLimitBody of(name: String, overrides: u64) {
+        name: String,
+        /// The number of overrides that were removed with a limit.
+        overrides: u64,
+    }
+}
+
+/// Lists the limits, or those that apply to the pairs of a claim.
+pub(crate) async fn list(context: Context, fields: Box<LimitsParams>) -> Answered {
+    let (is_stale, cursors) = (fields.stale.unwrap_or_default(), context.cursors());
+    let is_of_claim = fields.pairs.is_some();
+    let is_chosen = fields.row_selector.is_some() || fields.row_sort.is_some();
+    let is_paged = fields.cursor.is_some() || fields.limit.is_some();
+    let detail =
+        "all limits of these pairs are on one page: send no selector, sort, limit or cursor";
+    refuse_if(is_of_claim && (is_chosen || is_paged), "pairs", detail)?;
+    let page = (fields.cursor.as_deref(), fields.limit);
+    let query = LimitQuery {
+        name: None,
+        pairs: fields.pairs,
+        paging: cursors.paging((fields.row_selector, fields.row_sort), page)?,
+    };
+    let (page, slot) = read(&context, query, is_stale).await?;
+    let body = LimitsBody {
+        limits: match is_of_claim {
+            true => LimitBody::of_claim(&page.rows),
+            false => page.rows.iter().map(LimitBody::of).collect(),
+        },
+        cursor: cursors.after(&page, LimitView::cursor),
+    };
+    Ok(labelled(ok(slot, &body), is_stale))
+}
+
+pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> Answered {
+    let is_stale = fields.stale.unwrap_or_default();
+    let shown = shown(&context, StatusCode::OK, is_stale).await?;
+    Ok(labelled(shown, is_stale))
+}
+
+/// Adds a limit or an override, or changes its maximum.
+pub(crate) async fn put(context: Context, given: Box<LimitOrRule>) -> Answered {
+    let name = name_in(&context)?;
+    let is_other = |named: &String| name.rsplit('/').next() != Some(named);
+    let is_other = given.name.as_ref().is_some_and(is_other);
+    refuse_if(is_other, "Name", "it differs from the name in the address")?;
+    let detail = r#"the pairs that a claim must have are required, such as user, kind="build""#;
+    let group = given.fields.group;
+    let group = group.ok_or_else(|| Problem::missing("group", detail))?;
+    let detail = "the most permits at once are required: a number, or none";
+    let max = given.fields.max;
+    let max = max.ok_or_else(|| Problem::missing("max", detail))?;
+    let set = Ask::SetLimit { name, group, max };
+    let status = match context.decide(context.keyed()?, set).await? {
+        (Answer::LimitSet { is_new: true }, _) => StatusCode::CREATED,
+        (Answer::LimitSet { is_new: false }, _) => StatusCode::OK,
+        (answer, slot) => return Err(refused(answer, slot)),
+    };
+    // The errors of a query say that nothing was changed.
+    let shown = shown(&context, status, false).await;
+    shown.map_err(|_| Problem::failed(&Failure::Unknown))
+}
+
+/// Removes an override, or a limit with its overrides.
+pub(crate) async fn remove(context: Context, _: Box<()>) -> Answered {
+    let name = name_in(&context)?;
+    let remove = Ask::RemoveLimit { name: name.clone() };
+    let decided = context.decide(context.keyed()?, remove).await?;
+    respond!(decided, Answer::LimitRemoved { overrides } => RemovedLimitBody::of(name, overrides))
+}
+
+/// The forecast for a claim, with the limits that apply to its pairs.
+pub(crate) async fn explain(
+    context: &Context,
+    (client, acquire): (Client, Acquire),
+    pairs: Key,
+) -> Answered {
+    let (result, slot) = match context.read_as(client, Ask::Acquire(acquire)).await? {
+        Reply::DryRun { forecast, slot, .. } => (forecast, slot),
+        reply => return Err(unexpected(reply)),
+    };
+    let query = LimitQuery {
+        pairs: Some(pairs),
+        ..LimitQuery::default()
+    };
+    match context.read(Query::Limits(query).ask(false)).await? {
+        // If too many limits apply, the forecast says so.
+        Reply::Limits { page, .. } => {
+            let limits = page.map(|page| page.rows).unwrap_or_default();
+            Ok(forecast(result, &limits, slot))
+        }
+        reply => Err(unexpected(reply)),
+    }
+}
+
+/// The limit or override in the address, as it is.
+async fn shown(context: &Context, status: StatusCode, is_stale: bool) -> Answered {
+    let query = LimitQuery {
+        name: Some(name_in(context)?),
+        pairs: None,
+        paging: Paging {
+            limit: 1 + OVERRIDES_SHOWN_MAX,
+            ..Paging::default()
+        },
+    };
+    let (page, slot) = read(context, query, is_stale).await?;
+    let none = || Problem::refused(Refusal::NoSuchLimit, None, slot);
+    let (limit, overrides) = page.rows.split_first().ok_or_else(none)?;
+    let body = OneLimitBody::of(limit, overrides);
+    Ok(document(status, JSON, Some(slot), &body))
+}
+
+async fn read(
+    context: &Context,
+    query: LimitQuery,
+    is_stale: bool,
+) -> Result<(RowPage<LimitView>, Slot), Problem> {
+    match context.read(Query::Limits(query).ask(is_stale)).await? {
+        Reply::Limits { page, slot, .. } => {
+            Ok((page.map_err(|why| Problem::refused(why, None, slot))?, slot))
+        }
+        reply => Err(unexpected(reply)),
+    }
+}
+
+/// The name of the limit in the address, or of the override as `LIMIT/OVERRIDE`.
+fn name_in(context: &Context) -> Result<String, Problem> {
+    let (limit, of_override) = context.names()?;
+    check_name(&limit).map_err(|why| Problem::bad_value("name", why))?;
+    let Some(name) = of_override else {
+        return Ok(limit);
+    };
+    check_name(&name).map_err(|why| Problem::bad_value("override", why))?;
+    Ok(format!("{limit}/{name}"))
+}

@@ -1,0 +1,350 @@
+//! Work queues: their routes, and the claims of workers.
+
+use super::sockets::{say, serve_at_free_port};
+use super::world::{Got, World, test};
+use axum::http::Method as M;
+use serde_json::{Value, json};
+use std::sync::Arc;
+use tenure_core::limits::ITEM_BYTES_MAX;
+use tenure_rt::net::Stream;
+use tenure_rt::spawn;
+
+const ITEMS: &str = "/v1/queues/q/items";
+const TAKE: &str = "/v1/queues/q:take";
+/// The lock for which the workers of the queue wait.
+const WORKERS: &str = "/v1/locks/%7B_queue=%22q%22,_take=%22oldest%22%7D";
+
+impl World {
+    async fn push(&self, body: &str) -> Got {
+        self.send_body(M::POST, ITEMS, body).await
+    }
+
+    async fn take(&self, body: &str) -> Got {
+        self.send_body(M::POST, TAKE, body).await
+    }
+
+    /// One member of each item that a query selects.
+    async fn items(&self, query: &str, member: &str) -> Value {
+        let address = format!("{ITEMS}?{query}");
+        self.paged(&address, ("items", member)).await
+    }
+}
+
+fn data(taken: &Got) -> Value {
+    assert_eq!(taken.status, 200, "{}", taken.text);
+    taken.json()["item"]["data"].clone()
+}
+
+#[test]
+fn a_worker_gets_one_item_of_a_channel_at_a_time() {
+    test(async {
+        let world = World::real().await;
+        world.take("").await.is_problem(404, "no-item", None);
+        let first = world
+            .push(r#"channel=name="cart"&data=1"#)
+            .await
+            .str("item");
+        let typed =
+            r#"{"channel":{"name":{"type":"string","value":"cart"}},"data":"2","replace":true}"#;
+        let pushed = json!({"item": first, "queue": "q", "replaced": true});
+        assert_eq!(world.push(typed).await.json(), pushed);
+        let taken = world.take("holder=w1").await;
+        let item = &taken.json()["item"];
+        assert_eq!((&item["data"], &item["attempts"]), (&json!("2"), &json!(1)));
+        assert_eq!(item["channel"], r#"{name="cart"}"#);
+        assert_eq!(item["fence"], taken.json()["fence"]);
+        assert_eq!(world.push(typed).await.json()["replaced"], false);
+        world
+            .take("wait=20ms")
+            .await
+            .is_problem(404, "no-item", None);
+        assert_eq!(world.items("state=taken", "holder").await, json!(["w1"]));
+
+        assert_eq!(world.by_grant(M::PATCH, &taken, "").await.status, 200);
+        let done = world.by_grant(M::POST, &taken, ":done").await;
+        assert_eq!(done.json(), json!({"item": first, "queue": "q"}));
+        let again = world.by_grant(M::POST, &taken, ":done").await;
+        again.is_problem(409, "not-held", None);
+        let next = world.take("").await;
+        assert_ne!(next.json()["item"]["item"], *first);
+        assert_eq!(world.by_grant(M::DELETE, &next, "").await.status, 200);
+        assert_eq!(
+            world.items("", "attempts").await,
+            json!([0]),
+            "a release is no attempt"
+        );
+    });
+}
+
+#[test]
+fn a_failed_item_is_listed_retried_and_dropped() {
+    test(async {
+        let world = World::real().await;
+        let item = format!("{ITEMS}/{}", world.push("attempts=1").await.str("item"));
+        let retry = format!("{item}:retry");
+        let taken = world.take("").await;
+        world.post(&retry).await.is_problem(409, "item-taken", None);
+        let failed = world.by_grant(M::POST, &taken, ":fail").await;
+        assert_eq!(
+            (failed.status.as_u16(), &failed.json()["retry_ms"]),
+            (200, &Value::Null)
+        );
+        assert_eq!(world.items("state=Failed", "attempts").await, json!([1]));
+        let queue = &world.get("/v1/queues").await.json()["queues"][0];
+        assert_eq!((&queue["failed"], &queue["depth"]), (&json!(1), &json!(0)));
+        assert_eq!(world.post(&retry).await.status, 200);
+        assert_eq!(world.items("", "state").await, json!(["waiting"]));
+        let elsewhere = world.post(&retry.replace("/q/", "/other/")).await;
+        elsewhere.is_problem(404, "no-such-item", None);
+        assert_eq!(world.send_body(M::DELETE, &item, "").await.status, 200);
+        assert_eq!(world.get("/v1/queues").await.json(), json!({"queues": []}));
+
+        let token = format!(
+            "lock-token: {}",
+            world.post("/v1/locks/a").await.str("token")
+        );
+        let plain = world.ask(M::POST, "/v1/locks/a:done", &[&token], "").await;
+        plain.is_problem(404, "no-such-item", None);
+    });
+}
+
+#[test]
+fn the_settings_of_a_push_take_effect() {
+    test(async {
+        let world = World::real().await;
+        world.push("channel=n=1u8&data=low").await;
+        world
+            .push("channel=n=2u8&data=high&priority=9&attempts=none")
+            .await;
+        world
+            .push(r#"{"channel":"n=3u8","delay":"1h","attempts":null}"#)
+            .await;
+        assert_eq!(world.items("", "attempts_max").await, json!([10, null, 10]));
+        let high = world.take("order=priority").await;
+        assert_eq!(data(&high), "high");
+        world
+            .take("selector=n>1u8")
+            .await
+            .is_problem(404, "no-item", None);
+        assert_eq!(data(&world.take("order=round_robin").await), "low");
+        let sorted = world.items("sort=-n&selector=n%3E1u8", "channel").await;
+        assert_eq!(sorted, json!(["{n=3u8}", "{n=2u8}"]));
+        assert!(
+            world
+                .push("delay=30")
+                .await
+                .text
+                .contains("`delay` has no unit")
+        );
+    });
+}
+
+#[test]
+fn an_item_is_retried_at_the_front_or_the_back_of_its_channel() {
+    test(async {
+        for (retry, next) in [("front", "1"), ("back", "2")] {
+            let world = World::real().await;
+            world.push(&format!("data=1&retry={retry}")).await;
+            world.push("data=2").await;
+            let failed = world
+                .by_grant(M::POST, &world.take("").await, ":fail")
+                .await;
+            assert_eq!(failed.json()["retry_ms"], 1000);
+            assert_eq!(data(&world.take("wait=60s").await), next);
+        }
+    });
+}
+
+#[test]
+fn a_worker_gets_a_tainted_channel_only_if_it_tolerates_that() {
+    test(async {
+        let world = World::real().await;
+        world.push("channel=n=1u8&data=x").await;
+        let channel = "/v1/locks/%7B_queue=%22q%22,n=1u8%7D:write";
+        let written = world.send_body(M::POST, channel, r#"taints={broken="fan"}"#);
+        assert_eq!(written.await.status, 200);
+        world.take("").await.is_problem(404, "no-item", None);
+        assert_eq!(data(&world.take(r#"tolerates={broken="fan"}"#).await), "x");
+    });
+}
+
+#[test]
+fn the_largest_item_fits_in_every_encoding() {
+    test(async {
+        let world = World::real().await;
+        let all = |one: &str| one.repeat(ITEM_BYTES_MAX);
+        for (body, member, expected) in [
+            (format!("data={}", all("%0A")), "data", all("\n")),
+            (
+                json!({"data": all("\u{1}")}).to_string(),
+                "data",
+                all("\u{1}"),
+            ),
+            (format!("data_hex={}", all("FF")), "data_hex", all("ff")),
+            ("data_hex=68%0A69%0A".to_owned(), "data", "hi".to_owned()),
+            (String::new(), "data", String::new()),
+        ] {
+            assert_eq!(world.push(&body).await.status, 200);
+            let taken = world.take("").await;
+            assert!(taken.json()["item"][member] == *expected, "{member}");
+            world.by_grant(M::POST, &taken, ":done").await;
+        }
+        for (field, one) in [("data", "x"), ("data_hex", "ff")] {
+            let got = world.push(&format!("{field}={}{one}", all(one))).await;
+            got.is_problem(400, "bad-value", Some(field));
+        }
+        let huge = world.push(&"x".repeat((128 << 10) + 1)).await;
+        huge.is_problem(413, "too-long", Some("body"));
+    });
+}
+
+#[test]
+fn a_slip_about_queues_is_named() {
+    test(async {
+        let world = World::real().await;
+        for (address, body, field) in [
+            (ITEMS, "channel=cart", "channel"),
+            (ITEMS, r#"channel=_queue="other""#, "channel"),
+            (ITEMS, r#"{"data":{"a":1}}"#, "data"),
+            (ITEMS, "data_hex=f", "data_hex"),
+            (ITEMS, "data=a&data_hex=ff", "data_hex"),
+            (ITEMS, "attempts=0", "attempts"),
+            (ITEMS, "priority=10", "priority"),
+            (ITEMS, "retry=true", "retry"),
+            (ITEMS, "delay=366d", "delay"),
+            (TAKE, "order=newest", "order"),
+            (TAKE, "selector=kind=web", "selector"),
+            ("/v1/queues/a%20b/items", "", "queue"),
+            ("/v1/queues/a%20b:take", "", "queue"),
+            ("/v1/queues/q/items/x:retry", "", "item"),
+        ] {
+            let got = world.send_body(M::POST, address, body).await;
+            got.is_problem(400, "bad-value", Some(field));
+        }
+        let channel = world.post("/v1/locks/%7B_queue=%22q%22%7D").await;
+        channel.is_problem(400, "invalid", None);
+    });
+}
+
+#[test]
+fn retries_with_a_key_push_take_and_end_an_item_once() {
+    test(async {
+        let world = World::real().await;
+        let keyed = async |address: &str, key: &str, token: &[&str]| {
+            let key = format!("idempotency-key: {key}");
+            let headers = [&[&*key], token].concat();
+            world.ask(M::POST, address, &headers, "").await
+        };
+        let take = format!("{TAKE}?wait=1m&async=true");
+        assert_eq!(keyed(&take, "take", &[]).await.status, 202);
+        let push = format!("{ITEMS}?data=x");
+        let pushed = keyed(&push, "push", &[]).await.json();
+        assert_eq!(keyed(&push, "push", &[]).await.json(), pushed);
+        let taken = keyed(&take, "take", &[]).await;
+        assert_eq!(data(&taken), "x");
+        assert_eq!(data(&keyed(&take, "take", &[]).await), "x");
+        let token = format!("lock-token: {}", taken.str("token"));
+        for _ in 0..2 {
+            let done = keyed(&(taken.str("location") + ":done"), "done", &[&token]).await;
+            assert_eq!(done.json()["item"], pushed["item"], "{}", done.text);
+        }
+        assert_eq!(world.items("", "item").await, json!([]));
+    });
+}
+
+#[test]
+fn a_session_works_on_items_and_gives_them_back_when_it_closes() {
+    test(async {
+        let world = World::real().await;
+        world.push("data=1").await;
+        world.push("data=2").await;
+        let session = world.post("/v1/sessions").await;
+        let secret = format!("lock-session: {}", session.str("secret"));
+        let take = async |seq: u8| {
+            let address = format!("{TAKE}?seq={seq}");
+            world.ask(M::POST, &address, &[&secret], "").await
+        };
+        let taken = take(1).await;
+        let done = taken.str("location") + ":done?seq=2";
+        let token = format!("lock-token: {}", taken.str("token"));
+        assert_eq!(
+            world
+                .ask(M::POST, &done, &[&secret, &token], "")
+                .await
+                .status,
+            200
+        );
+        assert_eq!(data(&take(3).await), "2");
+        let close = format!("/v1/sessions/{}", session.str("session"));
+        world.ask(M::DELETE, &close, &[&secret], "").await;
+        assert_eq!(data(&world.take("").await), "2");
+    });
+}
+
+#[test]
+fn a_worker_that_hangs_up_leaves_the_item_to_the_next() {
+    test(async {
+        let world = Arc::new(World::real().await);
+        let address = serve_at_free_port(&world).await;
+        let mut stream = Stream::connect(address).await.expect("it listens");
+        let waits = format!("POST {TAKE}?wait=60s HTTP/1.1\r\nHost: x\r\n\r\n");
+        say(&mut stream, &waits).await;
+        world.wait_for_line(WORKERS, 1).await;
+        let there = Arc::clone(&world);
+        let next = spawn(async move { there.take("wait=60s").await });
+        world.wait_for_line(WORKERS, 2).await;
+        drop(stream);
+        world.wait_for_line(WORKERS, 1).await;
+        world.push("data=x").await;
+        assert_eq!(data(&next.await.expect("it does not panic")), "x");
+    });
+}
+
+#[test]
+fn a_rule_with_pairs_gives_a_user_one_queue() {
+    test(async {
+        let world = World::real().await;
+        let user = r#"user=w&right=lock {_queue="q", *}"#;
+        let key = world
+            .send_body(M::POST, "/v1/users", user)
+            .await
+            .str("api_key");
+        let key = format!("authorization: Bearer {key}");
+        let ask = async |method, address: &str| world.ask(method, address, &[&key], "").await;
+        let me = ask(M::GET, "/v1/me").await.json();
+        assert_eq!(me["rights"][0]["locks"], r#"{_queue="q", *}"#);
+        assert_eq!(world.post("/v1/queues/other/items").await.status, 200);
+        assert_eq!(
+            ask(M::POST, &format!("{ITEMS}?channel=n=1u8&data=x"))
+                .await
+                .status,
+            200
+        );
+        assert_eq!(data(&ask(M::POST, TAKE).await), "x");
+        for address in ["/v1/queues/other/items", "/v1/queues/other:take"] {
+            ask(M::POST, address)
+                .await
+                .is_problem(403, "forbidden", None);
+        }
+        let seen = ask(M::GET, "/v1/queues").await.json();
+        assert_eq!(seen["queues"].as_array().map(Vec::len), Some(1), "{seen}");
+        let all = world.paged("/v1/queues?", ("queues", "queue")).await;
+        assert_eq!(all, json!(["other", "q"]));
+    });
+}
+
+#[test]
+fn reserved_names_are_locked_and_listed_only_on_request() {
+    test(async {
+        let world = World::real().await;
+        let body = r#"{"key_values":{"_own":{"type":"u8","value":1}}}"#;
+        let held = world.send_body(M::POST, "/v1/locks", body).await;
+        assert_eq!(held.str("lock"), "{_own=1u8}");
+        assert_eq!(
+            world.paged("/v1/locks?", ("locks", "lock")).await,
+            json!([])
+        );
+        let asked = world.paged("/v1/locks?selector=_own=any", ("locks", "lock"));
+        assert_eq!(asked.await, json!(["{_own=1u8}"]));
+    });
+}
