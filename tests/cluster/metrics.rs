@@ -26,7 +26,8 @@ fn scrape() -> String {
     let waits = "/v1/locks/disk/7?wait=1h&async=true";
     let answer = ask("POST", waits, &[("Idempotency-Key", "bob")]);
     assert_eq!(answer.status, 202);
-    // The contended lock and its holder appear after the next scrape.
+    assert_eq!(ask("POST", "/v1/queues/deploys/items", &[]).status, 200);
+    // The queue, the contended lock and its holder appear after the next scrape.
     let until = Instant::now() + PATIENCE;
     loop {
         let answer = ask("GET", "/metrics", &[]);

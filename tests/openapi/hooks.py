@@ -1,4 +1,4 @@
-"""Gives schemathesis valid tokens and sessions, and short waits."""
+"""Gives schemathesis valid tokens, sessions and items, and short waits."""
 
 import requests
 import schemathesis
@@ -23,12 +23,19 @@ def before_call(context, case, kwargs):
         if isinstance(said, dict):
             said.update({name: short for name, short in SHORT.items() if name in said})
     asked += 1
-    if asked % EVERY or not case.headers:
+    if asked % EVERY:
+        return
+    path, name = case.operation.path, f"mine-{asked}"
+    is_report = path.endswith((":done", ":fail"))
+    if is_report or "{queue}" in path:
+        pushed = ask(case, f"/v1/queues/{name}/items?data_hex=ff")
+        if pushed and not is_report:
+            case.path_parameters.update({place: pushed[place] for place in ("queue", "item") if place in case.path_parameters})
+    if not case.headers:
         return
     if "Lock-Token" in case.headers and "lock" in case.path_parameters:
-        lock = f"mine-{asked}"
-        if grant := ask(case, f"/v1/locks/{lock}?ttl=5s"):
-            case.path_parameters["lock"] = lock
+        if grant := ask(case, f"/v1/queues/{name}:take?ttl=5s" if is_report else f"/v1/locks/{name}?ttl=5s"):
+            case.path_parameters["lock"] = grant["lock"]
             case.headers["Lock-Token"] = grant["token"]
             for name in ("Lock-Session", "If-Match"):
                 case.headers.pop(name, None)

@@ -200,6 +200,31 @@ onPage("another zone has other locks", "locks?prefix=same", async (page) => {
   await page.getByRole("cell", { name: "quick" }).waitFor();
 });
 
+onPage("limits and queues are offered only in a zone that has some, and follow their use", "cluster", async (page) => {
+  const zone = "/v1/zones/work";
+  const links = page.getByRole("navigation", { name: "Views" }).getByRole("link");
+  const row = (name) => page.getByRole("row", { name });
+  await server.ask("PUT", zone);
+  await server.ask("PUT", `${zone}/limits/per-repo`, { group: "repo", max: 2 });
+  for (const n of [1, 2, 3]) await server.ask("POST", `${zone}/queues/deploys/items`, { channel: `n=${n}u8`, attempts: 1 });
+  await Promise.all([page.waitForResponse(/v1\/limits/), page.waitForResponse(/v1\/queues/), page.reload()]);
+  await page.locator(".pulse.live").waitFor();
+  assert.deepEqual(await links.allTextContents(), ["Cluster", "Locks", "Waits", "Sessions", "Events"]);
+
+  await page.getByLabel("Zone").selectOption("work");
+  await links.getByText("Limits").click();
+  await row("per-repo repo 2 0 0").waitFor();
+  const claim = { limits: 'repo="web"', permits: 2, wait: "1h", async: true };
+  for (const key of ["holds", "waits"]) await server.ask("POST", `${zone}/locks`, claim, { "idempotency-key": key });
+  await row("per-repo repo 2 2 1").waitFor();
+
+  await links.getByText("Queues").click();
+  await row(/^deploys 3 \d+ m?s 0 0 0$/).waitFor();
+  const { location, token } = await server.ask("POST", `${zone}/queues/deploys:take`);
+  await server.ask("POST", `${location}:fail`, {}, { "lock-token": token });
+  await row(/^deploys 2 \d+ m?s 0 1 0$/).waitFor();
+});
+
 onPage("a hidden tab asks nothing", "locks?prefix=unseen", async (page) => {
   const show = (hidden) => page.evaluate((hidden) => {
     Object.defineProperty(document, "hidden", { value: hidden, configurable: true });
@@ -224,7 +249,9 @@ test("the longest names fit on a desk and on a phone", async () => {
   await server.take(name("l"), { holder: name("h") });
   await server.wait(name("l"), { holder: name("w") });
   await (await server.session(name("s"))).take(name("m"), {});
-  const views = { cluster: "Cluster", locks: "Locks", [`lock/${name("l")}`]: name("l"), waits: "Waits", sessions: "Sessions", events: "Events" };
+  await server.ask("PUT", `/v1/limits/${name("i").slice(0, 64)}`, { group: name("g"), max: 1 });
+  await server.ask("POST", `/v1/queues/${name("q").slice(0, 64)}/items`);
+  const views = { limits: "Limits", queues: "Queues", cluster: "Cluster", locks: "Locks", [`lock/${name("l")}`]: name("l"), waits: "Waits", sessions: "Sessions", events: "Events" };
   for (const width of [1280, 390]) {
     const page = await openPage(browser, server, "cluster", { viewport: { width, height: 800 } });
     // Contention begins with what was before the page was opened.
@@ -275,8 +302,10 @@ for (const colorScheme of ["light", "dark"]) {
     const [one, other] = [await server.session(`one ${colorScheme}`), await server.session(`other ${colorScheme}`)];
     await one.take(lock, {});
     await other.wait(lock, {});
+    await server.ask("PUT", "/v1/limits/seen", { group: "seen", max: "none" });
+    await server.ask("POST", "/v1/queues/seen/items");
     const page = await openPage(browser, server, "cluster", { colorScheme, bypassCSP: true });
-    for (const view of ["cluster", "locks?prefix=seen", `lock/${encodeURIComponent(lock)}`, "force", "waits", "sessions", "events"]) {
+    for (const view of ["cluster", "locks?prefix=seen", `lock/${encodeURIComponent(lock)}`, "force", "waits", "limits", "queues", "sessions", "events"]) {
       if (view === "force") {
         await page.getByRole("button", { name: "Force-unlock" }).click();
       } else {

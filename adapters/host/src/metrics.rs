@@ -4,7 +4,8 @@
 //! is made at the start. So a series exists before its first event, and a rate includes that event.
 //!
 //! Labels have few values, which are known at the start or named by the configuration. Locks and
-//! holders are labels only for the ten locks for which most claims wait.
+//! holders are labels only for the ten locks for which most claims wait, and work queues only for
+//! the hundred with the most items.
 
 use prometheus::core::{Collector, Desc};
 use prometheus::proto::MetricFamily;
@@ -23,11 +24,13 @@ use tenure_core::wire::codes::{self, Code};
 
 mod contention;
 mod refused;
+mod sampled;
 mod syncs;
+mod work_queues;
 mod zones;
 
-use contention::Contention;
 pub use refused::{ConnectionRefusal, RefusedConnections};
+use sampled::Sampled;
 pub(crate) use syncs::Syncs;
 use zones::Zones;
 
@@ -96,7 +99,7 @@ pub(crate) struct OfNode {
     pub(crate) heard: IntGauge,
     /// The time from a proposal of this leader to its decision.
     decisions: Histogram,
-    contention: Arc<Contention>,
+    sampled: Arc<Sampled>,
     disk_full: IntGauge,
     pub(crate) api_key_end: IntGauge,
     elections: IntCounter,
@@ -151,7 +154,7 @@ impl OfNode {
                 "tenure_log_decision_duration_seconds",
                 "Time from the proposal of an entry by this leader until a majority stored it.",
             ),
-            contention: Contention::new(registry),
+            sampled: Sampled::new(registry),
             disk_full: gauge(
                 "tenure_disk_full",
                 "Whether this server refuses new work because its disk is full.",
@@ -175,7 +178,7 @@ impl OfNode {
     }
 
     pub(crate) fn see(&mut self, view: &View<'_>, now: HostTime) {
-        self.contention.see(view, now);
+        self.sampled.see(view, now);
         self.leads.set(i64::from(view.role == "leader"));
         self.knows_leader.set(i64::from(view.leader.is_some()));
         self.gives_locks.set(i64::from(view.gives_locks));
@@ -234,6 +237,7 @@ pub(crate) struct Requests {
     renew: Histogram,
     convert: Histogram,
     cancel: Histogram,
+    push: Histogram,
     session: Histogram,
     keep_alive: Histogram,
     read: Histogram,
@@ -267,6 +271,7 @@ impl Requests {
             renew: of("renew"),
             convert: of("convert"),
             cancel: of("cancel"),
+            push: of("push"),
             session: of("session"),
             keep_alive: of("keep_alive"),
             read: of("read"),
@@ -282,7 +287,8 @@ impl Requests {
     pub(crate) const fn of(&self, ask: &Ask) -> &Histogram {
         match ask {
             Ask::Acquire(_) => &self.acquire,
-            Ask::Release { .. } => &self.release,
+            Ask::Release { .. } | Ask::Complete { .. } | Ask::FailAttempt { .. } => &self.release,
+            Ask::Push { .. } => &self.push,
             Ask::Renew { .. } => &self.renew,
             Ask::Convert(_) => &self.convert,
             Ask::Cancel { .. } => &self.cancel,

@@ -59,6 +59,7 @@ const FILES: &[Asset] = files![
     "vendor/preact.js"
     "views.css"
     "waits.js"
+    "work.js"
 ];
 
 /// `GET /`: redirects people to the dashboard.

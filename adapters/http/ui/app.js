@@ -12,9 +12,10 @@ import { remember } from "./memory.js";
 import { Sessions } from "./sessions.js";
 import { html, render, useEffect, useState } from "./vendor/preact.js";
 import { Waits } from "./waits.js";
+import { Limits, Queues, useHasAny } from "./work.js";
 
-const VIEWS = { cluster: Cluster, locks: Locks, waits: Waits, sessions: Sessions, events: Events };
-const TITLES = { cluster: "Cluster", locks: "Locks", waits: "Waits", sessions: "Sessions", events: "Events" };
+const VIEWS = { cluster: Cluster, locks: Locks, waits: Waits, limits: Limits, queues: Queues, sessions: Sessions, events: Events };
+const TITLES = { cluster: "Cluster", locks: "Locks", waits: "Waits", limits: "Limits", queues: "Queues", sessions: "Sessions", events: "Events" };
 
 /// The current view: `#/locks?prefix=deploy/`, `#/lock/NAME`.
 function place() {
@@ -57,6 +58,8 @@ function Frame() {
   const me = useMe();
   const open = view === "lock" ? "locks" : view;
   const View = VIEWS[open] ?? Cluster;
+  const hasAny = { limits: useHasAny("limits"), queues: useHasAny("queues") };
+  const offered = Object.entries(TITLES).filter(([name]) => name === open || (hasAny[name] ?? true));
   useEffect(() => {
     document.title = `${lock ?? TITLES[open] ?? "Cluster"} · Tenure`;
   }, [open, lock]);
@@ -65,7 +68,7 @@ function Frame() {
     <header>
       <${Mark} />
       <nav aria-label="Views">
-        ${Object.entries(TITLES).map(([name, title]) => html`
+        ${offered.map(([name, title]) => html`
           <a href="#/${name}" aria-current=${name === open ? "page" : undefined}>${title}</a>`)}
       </nav>
       <${Zones} me=${me} />

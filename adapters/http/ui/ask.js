@@ -8,11 +8,11 @@ const PATIENCE_MS = 5000;
 /// The zone of the page: `/ui?zone=prod`.
 export const zone = new URLSearchParams(location.search).get("zone") ?? "default";
 
-/// The address of a request. Each zone has its own addresses for locks, tickets, events and
-/// sessions.
+/// The address of a request. Each zone has its own addresses for locks, tickets, events,
+/// sessions, limits and queues.
 export function addressIn(path) {
   if (zone === "default") return path;
-  return path.replace(/^\/v1\/(?=locks|tickets|events|sessions)/, `/v1/zones/${encodeURIComponent(zone)}/`);
+  return path.replace(/^\/v1\/(?=locks|tickets|events|sessions|limits|queues)/, `/v1/zones/${encodeURIComponent(zone)}/`);
 }
 
 /// The server answered with an error document (RFC 9457).

@@ -134,6 +134,41 @@ fn who_holds_up_others_is_named_after_the_next_scrape() {
 }
 
 #[test]
+fn the_largest_work_queues_are_measured_after_the_next_scrape() {
+    test(async {
+        let world = World::real().await;
+        for small in 0..100 {
+            world.post(&format!("/v1/queues/{small}/items")).await;
+        }
+        for channel in 0..6 {
+            let push = format!("/v1/queues/q/items?channel=n={channel}u8&attempts=1");
+            assert_eq!(world.post(&push).await.status, 200);
+        }
+        let failing = world.post("/v1/queues/q:take").await;
+        world.by_grant(Method::POST, &failing, ":fail").await;
+        world.post("/v1/queues/q:take").await;
+        world.post("/v1/queues/q:take").await;
+        // Items grow older while the log has no new entry.
+        world.get("/v1/events?lock=none&wait=1500ms").await;
+        assert!(!world.get("/metrics").await.text.contains("work_queue"));
+        // The node updates these metrics when it has something to do.
+        world.get("/v1/queues").await;
+        let measured = async |name: &str| {
+            let series = format!(r#"tenure_work_queue_{name}{{queue="q",zone="default"}}"#);
+            world.measured(&series).await
+        };
+        for (name, value) in [("depth", 3.0), ("taken", 2.0), ("failed", 1.0)] {
+            assert!(measured(name).await == value, "{name}");
+        }
+        assert!((1.0..600.0).contains(&measured("oldest_age_seconds").await));
+        let text = world.get("/metrics").await.text;
+        assert_eq!(text.matches("tenure_work_queue_depth{").count(), 100);
+        let pushed = r#"tenure_request_duration_seconds_count{operation="push"}"#;
+        assert!(world.measured(pushed).await == 106.0);
+    });
+}
+
+#[test]
 fn a_wrong_token_is_counted() {
     test(async {
         let world = World::real().await;
