@@ -36,6 +36,7 @@ fn main() -> io::Result<()> {
     streams("requests", "client_requests.txt")?;
     streams("answers", "client_answers.txt")?;
     command()?;
+    limits_and_queues()?;
     config()?;
     text()?;
     choices("snapshot", 1, 12, 400)?;
@@ -133,6 +134,21 @@ fn streams(target: &str, file: &str) -> io::Result<()> {
         "later_commands",
         b"\x05\x3f\xff12345678\x7f\xff\xcf\xff\x70\x16",
     )
+}
+
+/// The golden requests, answers, commands and snapshot of limits and work queues.
+fn limits_and_queues() -> io::Result<()> {
+    let targets = ["requests", "answers"].into_iter().cycle();
+    for (target, (name, bytes)) in targets.zip(vectors("client_work.txt")?) {
+        write(target, &name, &[&[13], &*bytes].concat())?;
+    }
+    for (name, bytes) in vectors("work_queues.txt")? {
+        match &*name {
+            "snapshot" => write("snapshot", "work_queues", &[&[1], &*bytes].concat())?,
+            name => write("command", name, &bytes)?,
+        }
+    }
+    Ok(())
 }
 
 /// Files of snapshots, and copies with a wrong value in each number.
@@ -305,6 +321,8 @@ fn text() -> io::Result<()> {
         ("path", "deploy/prod"),
         ("path_in_quotes", r#""{a*\n""#),
         ("pattern", "deploy/*"),
+        ("pattern_of_pairs", r#"{_queue="deploys", *}"#),
+        ("group", r#"user, kind="build""#),
         (
             "pairs",
             r#"{env="prod", shard=5u8, load=1.5f32, id=0x00ff}"#,

@@ -66,12 +66,12 @@ fn content(bytes: &[u8]) {
 }
 
 fn goes_on(machine: &mut Machine) {
-    assert_eq!(machine.audit(), Ok(()), "what is believed is sound");
+    assert_eq!(machine.audit_restored(), Ok(()), "what is believed is sound");
     for hours in [0, 1, 30] {
         let stamp = machine.stamp().plus(Duration::from_secs(3600 * hours));
         let entry = Entry::new(EntryKind::Batch, stamp, &[]);
         machine.apply(machine.applied().next(), &entry, &mut Vec::new());
-        assert_eq!(machine.audit(), Ok(()), "it goes on");
+        assert_eq!(machine.audit_restored(), Ok(()), "it goes on");
     }
 }
 

@@ -8,7 +8,7 @@ use tenure_core::limits::LOCK_PATTERN_BYTES_MAX;
 use tenure_core::machine::EventId;
 use tenure_core::machine::key::{Key, Value, locks_named, locks_text};
 use tenure_core::machine::tags::Tags;
-use tenure_core::query::{Order, Selector};
+use tenure_core::query::{Group, Order, Selector};
 use tenure_core::token::{PublicKey, SessionText, Signature, TokenText};
 use tenure_core::values::{self, Address, Invitation, Span};
 
@@ -53,6 +53,7 @@ fn locks(text: &str) {
     }
     printed(text, |text| Tags::from_text(text).ok());
     printed(text, |text| Selector::parse(text).ok());
+    printed(text, |text| Group::from_text(text).ok());
     printed(text, |text| Order::parse(text).ok());
 }
 

@@ -30,6 +30,13 @@ pub(super) fn must(holds: bool, invariant: &'static str) -> Checked {
 impl Machine {
     /// Checks every invariant. It walks the whole state.
     pub fn audit(&self) -> Result<(), Violation> {
+        self.audit_restored()?;
+        self.audit_indirect_waits()
+    }
+
+    /// Checks what holds after any snapshot that is accepted. That is all but one invariant: to find
+    /// a worker that waits without a reason, a restore would have to search all channels for each.
+    pub fn audit_restored(&self) -> Result<(), Violation> {
         self.audit_told()?;
         self.audit_made()
     }

@@ -36,24 +36,28 @@ impl Hasher {
 /// A hash index. It takes four bytes for each record, plus one, plus free space.
 #[derive(Debug)]
 pub(super) struct Index<T> {
+    /// Empty until the first record, since most clusters never use some of the indexes.
     shards: Vec<HashTable<Ref<T>>>,
 }
 
 impl<T> Default for Index<T> {
     fn default() -> Self {
-        Self {
-            shards: core::iter::repeat_with(HashTable::new)
-                .take(SHARDS)
-                .collect(),
-        }
+        Self { shards: Vec::new() }
     }
 }
 
 impl<T> Index<T> {
+    fn shards_mut(&mut self) -> &mut [HashTable<Ref<T>>] {
+        if self.shards.is_empty() {
+            self.shards.resize_with(SHARDS, HashTable::new);
+        }
+        &mut self.shards
+    }
+
     /// Reserves space for this many records in an empty index.
     pub(super) fn reserve(&mut self, records: usize) {
         assert!(self.len() == 0, "nothing has a place yet");
-        for shard in &mut self.shards {
+        for shard in self.shards_mut() {
             shard.reserve(records.div_ceil(SHARDS), |_| 0);
         }
     }
@@ -66,7 +70,7 @@ impl<T> Index<T> {
 
     /// Adds a record that is not in the index. `rehash` returns the hash of present records.
     pub(super) fn insert(&mut self, hash: u64, at: Ref<T>, rehash: impl Fn(Ref<T>) -> u64) {
-        if let Some(shard) = self.shards.get_mut(shard_of(hash)) {
+        if let Some(shard) = self.shards_mut().get_mut(shard_of(hash)) {
             shard.insert_unique(hash, at, |at| rehash(*at));
         }
     }
@@ -82,7 +86,7 @@ impl<T> Index<T> {
         all.sort_unstable_by_key(|(hash, _)| shard_of(*hash));
         for of_shard in all.chunk_by(|(a, _), (b, _)| shard_of(*a) == shard_of(*b)) {
             let number = of_shard.first().map(|(hash, _)| shard_of(*hash))?;
-            let shard = index.shards.get_mut(number)?;
+            let shard = index.shards_mut().get_mut(number)?;
             shard.reserve(of_shard.len(), |at| rehash(*at));
             for (hash, at) in of_shard {
                 if shard.find(*hash, |other| is_same(*other, *at)).is_some() {

@@ -4,10 +4,11 @@ use super::{Checked, must};
 use crate::machine::command::Mode;
 use crate::machine::holder_counts::PackedMode;
 use crate::machine::indirect::Resolved;
-use crate::machine::key::KeyKind;
+use crate::machine::key::{KeyKind, is_counter};
 use crate::machine::state::Ticket;
 use crate::machine::work_queue::{ItemState, Take};
 use crate::machine::{Machine, Origin};
+use alloc::vec::Vec;
 
 impl Machine {
     pub(super) fn audit_items(&self) -> Checked {
@@ -65,8 +66,23 @@ impl Machine {
             is_sound,
             "an indirect claim has the pairs that find its locks",
         )?;
-        let waits_once = ticket.offered || self.queues.entries_of(ticket).count() == 1;
-        must(waits_once, "an indirect claim waits in one queue")
+        let entries = self.wanted_by(ticket);
+        let entries: Vec<&[u8]> = entries.map(|it| &*self.locks.at(it.lock).key).collect();
+        let mut visible = entries.iter().copied().filter(|key| !is_counter(key));
+        let is_asked = |key: &[u8]| asked.iter().any(|part| part.key.as_bytes() == key);
+        let is_ready = |channel| {
+            let first = self.items.first_of(ticket.zone, channel);
+            first.is_some_and(|at| self.items.at(at).state == ItemState::Waiting)
+        };
+        let is_placed = match (ticket.offered, asked.is_for_item()) {
+            (false, _) => entries.len() == 1 && visible.all(is_asked),
+            (true, false) => visible.eq(asked.iter().map(|part| part.key.as_bytes())),
+            (true, true) => visible.next().is_some_and(is_ready) && visible.next().is_none(),
+        };
+        must(
+            is_placed,
+            "an indirect claim waits for one lock, or is offered all",
+        )
     }
 
     /// Checks that no claim for limits and no worker waits for what it could have.
@@ -79,6 +95,6 @@ impl Machine {
                 must(!is_free, "a waiting indirect claim is blocked")?;
             }
         }
-        self.audit_workers()
+        Ok(())
     }
 }

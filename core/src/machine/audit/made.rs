@@ -18,7 +18,7 @@ impl Machine {
         self.metadata.audit()?;
         self.rules.audit()?;
         self.items.audit()?;
-        self.audit_indirect_waits()?;
+        self.audit_workers()?;
         self.audit_rings()?;
         self.audit_queues()?;
         self.audit_user_counts()

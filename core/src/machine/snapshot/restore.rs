@@ -148,7 +148,7 @@ impl Restore {
         Ok(())
     }
 
-    /// Returns the machine after the last chunk. [`Machine::audit`] finds no error in it.
+    /// Returns the machine after the last chunk. [`Machine::audit_restored`] finds no error in it.
     pub fn finish(self) -> Result<Machine, RestoreError> {
         if let Some(fault) = self.fault {
             return Err(fault);

@@ -205,18 +205,18 @@ fn id_of(bytes: &[u8]) -> SnapshotId {
 /// Restores a snapshot from bytes that no machine wrote, under the identifier that fits them.
 /// Returns the refusal. If there is none, checks that a machine could have written the bytes, and
 /// that the restored one continues.
-fn refused_or_written(bytes: &[u8]) -> Option<RestoreError> {
+pub(super) fn refused_or_written(bytes: &[u8]) -> Option<RestoreError> {
     let mut machine = match restored(id_of(bytes), bytes, Limits::default(), 9) {
         Ok(machine) => machine,
         Err(error) => return Some(error),
     };
-    assert_eq!(machine.audit(), Ok(()));
+    assert_eq!(machine.audit_restored(), Ok(()));
     assert_eq!(Written::of(&mut machine).bytes(), bytes);
     for hours in 1..4 {
         let stamp = machine.stamp().plus(Duration::from_secs(3600 * hours));
         let entry = Entry::new(EntryKind::Batch, stamp, &[]);
         machine.apply(machine.applied().next(), &entry, &mut vec![]);
-        assert_eq!(machine.audit(), Ok(()));
+        assert_eq!(machine.audit_restored(), Ok(()));
     }
     None
 }
@@ -316,11 +316,11 @@ fn a_snapshot_of_another_version_or_slot_is_refused() {
     let written = Written::of(&mut one_of_each());
     let bytes = written.bytes();
     let mut other = bytes.clone();
-    for version in [9, 12] {
+    for version in [9, 13] {
         other[0] = version;
         let refused = RestoreError::Version {
             found: version.into(),
-            expected: 11,
+            expected: 12,
         };
         assert_eq!(refused_or_written(&other), Some(refused));
     }

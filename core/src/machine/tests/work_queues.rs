@@ -510,3 +510,45 @@ fn limits_and_items_have_golden_bytes() {
     let (_, golden) = golden.split_once('\n').unwrap();
     assert!(lines == golden, "frozen bytes changed; now:\n{lines}");
 }
+
+#[test]
+fn a_snapshot_with_a_wrong_byte_is_refused_or_is_a_possible_state() {
+    let mut world = World::new();
+    world.limit("per-name", "name", 1);
+    world.limit("per-name/b", r#"name="b""#, 1);
+    world.push_all(&["a1", "a2", "b1"]);
+    world.push(
+        "c",
+        "c1",
+        How {
+            delay_ms: 5000,
+            ..How::default()
+        },
+    );
+    world.granted(
+        key(1),
+        Operation::Acquire(worker("", ChannelOrder::RoundRobin, 0)),
+    );
+    let second = world.granted(Client::None, take());
+    world.retry_ms(&second);
+    world.queued(key(2), wait(""));
+    world.queued(key(3), wait("x=any"));
+    world.told(Client::None, push("d", "d1", How::default()));
+    let limited = Parts::one(pairs(r#"name="d""#).limited(1).unwrap(), Shared);
+    let limited = Acquire::of(limited, LEASE);
+    world.ask(key(4), Operation::Acquire(limited.clone()));
+    world.queued(
+        key(5),
+        Operation::Acquire(Acquire {
+            wait_ms: 9000,
+            ..limited
+        }),
+    );
+    let bytes = snapshots::Written::of(&mut world.machine).bytes();
+    assert_eq!(snapshots::refused_or_written(&bytes), None);
+    for at in 2..bytes.len() {
+        let mut changed = bytes.clone();
+        changed[at] ^= 1;
+        snapshots::refused_or_written(&changed);
+    }
+}
