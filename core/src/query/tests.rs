@@ -31,7 +31,7 @@ fn acquire(seq: u64, path: &str, mode: Mode, ttl_ms: u64) -> Bytes {
     command(seq, Operation::Acquire(acquire))
 }
 
-fn command(seq: u64, operation: Operation) -> Bytes {
+pub(super) fn command(seq: u64, operation: Operation) -> Bytes {
     codec::encode(&Command {
         validity: Validity::ALWAYS,
         zone: ZoneId::new(0),
@@ -46,7 +46,7 @@ fn command(seq: u64, operation: Operation) -> Bytes {
     })
 }
 
-fn applied(commands: &[Bytes]) -> Machine {
+pub(super) fn applied(commands: &[Bytes]) -> Machine {
     let mut machine = Machine::new();
     let entry = Entry::new(EntryKind::Batch, ClusterTime::ZERO, commands);
     machine.apply(Slot::new(1), &entry, &mut Vec::new());

@@ -182,3 +182,6 @@ pub fn queues(
     let first = paging.first(rows, after.as_ref()).into_iter().cloned();
     paging.page(first, |row| ROW_BYTES + row.name.len())
 }
+
+#[cfg(test)]
+mod tests;

@@ -2,13 +2,10 @@
 
 use super::snapshots::Written;
 use super::*;
-use crate::config::Reach;
 use crate::machine::answer::Table;
 use crate::machine::limit::{Group, LimitFull, LimitView};
-use crate::query::{self, LimitQuery, Listing, Order, Paging, Selector};
 use alloc::format;
 use alloc::string::{String, ToString};
-use alloc::vec;
 
 pub(super) fn pairs(text: &str) -> Key {
     Key::from_pair_list(text).unwrap()
@@ -92,18 +89,9 @@ impl World {
         assert_eq!(self.machine.audit(), Ok(()));
     }
 
-    fn limits_seen(&self, query: &LimitQuery) -> Vec<LimitView> {
-        let page = query::limits(&self.machine, ZoneId::new(0), query, &Reach::ALL);
-        page.unwrap().rows
-    }
-
     fn limit_seen(&self, name: &str) -> LimitView {
-        let name = Some(name.into());
-        let query = LimitQuery {
-            name,
-            ..LimitQuery::default()
-        };
-        self.limits_seen(&query).remove(0)
+        let limit = self.machine.rules.get(ZoneId::new(0), name).unwrap();
+        self.machine.limit_views(&[limit], Some(name)).remove(0)
     }
 }
 
@@ -170,11 +158,8 @@ fn all_matching_overrides_count_instead_of_their_limit() {
     assert_eq!(world.stopped_by(job(anns)).limit(), "per-repo/ann");
     world.granted(Client::None, job(WEB));
     assert_eq!(world.stopped_by(job(WEB)).limit(), "per-repo/web");
-    let query = LimitQuery {
-        pairs: Some(pairs(anns)),
-        ..LimitQuery::default()
-    };
-    let rows = world.limits_seen(&query).into_iter();
+    let rows = world.machine.limits_of(ZoneId::new(0), &pairs(anns));
+    let rows = rows.unwrap().into_iter();
     let rows: Vec<_> = rows
         .map(|it| format!("{} {} {}", it.name, it.is_replaced, it.holders.len()))
         .collect();
@@ -388,60 +373,6 @@ fn limits_have_bounds() {
         world.refusal_of(set("more", "x", None)),
         quota(Table::Rules)
     );
-}
-
-#[test]
-fn limits_are_listed_by_name_with_selectors_orders_and_cursors() {
-    let mut world = World::new();
-    world.limit("a-b", "Zone", 1);
-    world.limit("a", "repo", 1);
-    world.limit("a/web", WEB, 1);
-    world.limit("a/api", API, 1);
-    let names = |mut paging: Paging| {
-        let mut names = vec![];
-        paging.limit = 1;
-        loop {
-            let query = LimitQuery {
-                paging: paging.clone(),
-                ..LimitQuery::default()
-            };
-            let Some(row) = world.limits_seen(&query).pop() else {
-                return names;
-            };
-            paging.after = Some(row.cursor());
-            names.push(row.name);
-        }
-    };
-    assert_eq!(names(Paging::default()), ["a", "a/api", "a/web", "a-b"]);
-    let paging = Paging {
-        selector: Selector::parse("repo:string").ok(),
-        order: Order::parse("-repo").unwrap(),
-        ..Paging::default()
-    };
-    assert_eq!(names(paging), ["a/web", "a/api"]);
-}
-
-/// Native clients of the first release cannot read keys with reserved pairs.
-#[test]
-fn lists_show_reserved_pairs_only_if_their_selector_names_one() {
-    let mut world = World::new();
-    world.limit("per-repo", "repo", 1);
-    world.granted(
-        Client::None,
-        Operation::Acquire(claim_of(WEB, 1, &["db"], 0)),
-    );
-    let listed = |selector: Option<&str>| {
-        let listing = Listing {
-            selector: selector.map(|text| Selector::parse(text).unwrap()),
-            limit: 9,
-            ..Listing::default()
-        };
-        query::list(&world.machine, ZoneId::new(0), &listing, ClusterTime::ZERO).locks
-    };
-    let plain = listed(None);
-    assert_eq!((plain.len(), &plain[0].holders[0].others[..]), (1, &[][..]));
-    assert_eq!(listed(Some(WEB)), []);
-    assert_eq!(listed(Some("_limit = any or _limits = any")).len(), 2);
 }
 
 #[test]

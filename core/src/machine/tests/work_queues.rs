@@ -2,14 +2,12 @@
 
 use super::limited::{give_back, offers, pairs, set};
 use super::*;
-use crate::config::Reach;
 use crate::ids::ItemId;
 use crate::limits::FAILED_KEPT;
 use crate::machine::answer::Table;
 use crate::machine::command::Write;
+use crate::machine::selector::Selector;
 use crate::machine::work_queue::{ChannelOrder, ItemState, ItemView};
-use crate::query::{self, ItemQuery, Paging, Selector};
-use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
 
@@ -128,14 +126,10 @@ impl World {
         all
     }
 
-    fn items(&self, state: Option<ItemState>, paging: Paging) -> Vec<ItemView> {
-        let query = ItemQuery {
-            queue: queue(),
-            state,
-            paging,
-        };
-        let now = self.machine.stamp();
-        query::items(&self.machine, (ZoneId::new(0), &query), &Reach::ALL, now).rows
+    fn items(&self) -> Vec<ItemView> {
+        let all = self.machine.items_in(ZoneId::new(0), "q");
+        let view = |item| self.machine.item_view(item, self.machine.stamp());
+        all.map(view).collect()
     }
 
     fn retry_ms(&mut self, grant: &Granted) -> Option<u64> {
@@ -238,7 +232,8 @@ fn a_lost_lease_is_a_failed_attempt_and_a_release_is_none() {
     let last = world.take("a1");
     assert_eq!(world.retry_ms(&last), None);
     world.restart();
-    let failed = world.items(Some(ItemState::Failed), Paging::default());
+    let failed = world.items();
+    assert_eq!(failed[0].state, ItemState::Failed);
     assert_eq!((failed[0].id, failed[0].attempts), (item, 2));
     world.ask(
         Client::None,
@@ -267,9 +262,9 @@ fn a_failed_item_leaves_its_channel_and_is_kept_for_seven_days() {
     world.retry_ms(&grant);
     assert_eq!(world.drain(ChannelOrder::Oldest), ["a2"]);
     world.pass(FAILED_KEPT.as_millis() as u64 - 1);
-    assert_eq!(world.items(None, Paging::default()).len(), 1);
+    assert_eq!(world.items().len(), 1);
     world.pass(1);
-    assert_eq!(world.items(None, Paging::default()), []);
+    assert_eq!(world.items(), []);
 }
 
 #[test]
@@ -410,31 +405,6 @@ fn an_entry_makes_a_bounded_number_of_searches() {
     let events = world.batch(&[(Client::None, none.clone()), (Client::None, none)]);
     let outdated = Answer::Refused(Refusal::Outdated);
     assert!(matches!(&events[1], Event::Answered { answer, .. } if *answer == outdated));
-}
-
-#[test]
-fn pages_of_items_have_each_item_once() {
-    let mut world = World::new();
-    world.push_all(&["b1", "a1", "b2", "a2", "c1"]);
-    for (order, expected) in [
-        ("", "b1a1b2a2"),
-        ("-name", "b1b2a1a2"),
-        ("name", "a1a2b1b2"),
-    ] {
-        let mut paging = Paging {
-            selector: Selector::parse(r#"name<"c""#).ok(),
-            order: query::Order::parse(order).unwrap(),
-            after: None,
-            limit: 1,
-        };
-        let (mut all, mut ids) = (Vec::new(), BTreeSet::new());
-        while let Some(item) = world.items(None, paging.clone()).pop() {
-            assert!(ids.insert(item.id));
-            all.extend_from_slice(&item.data);
-            paging.after = Some(item.cursor());
-        }
-        assert_eq!(all, expected.as_bytes());
-    }
 }
 
 /// The bytes of the log and of snapshots never change.
