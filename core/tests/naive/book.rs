@@ -497,7 +497,7 @@ impl Book {
 }
 
 /// A command that has not reached a server yet.
-const fn command(zone: ZoneId, client: Client, operation: Operation) -> Command {
+pub(crate) const fn command(zone: ZoneId, client: Client, operation: Operation) -> Command {
     let command_id = CommandId {
         node: NodeId::new(1),
         boot: Boot::new(1),
@@ -522,7 +522,7 @@ const fn zone_of(drawn: u8) -> ZoneId {
     })
 }
 
-fn cause(reason: &str) -> Cause {
+pub(crate) fn cause(reason: &str) -> Cause {
     Cause {
         by: "olga".to_owned(),
         reason: reason.to_owned(),

@@ -14,6 +14,7 @@
 //! | `book` | what clients know, and the commands that steps mean for them |
 //! | `run` | runs both and compares them |
 //! | `words` | the names of all events |
+//! | `work` | the same for limits and work queues, with a model and steps of its own |
 
 mod book;
 mod draw;
@@ -23,3 +24,4 @@ mod observe;
 mod queue_key;
 mod run;
 mod words;
+mod work;

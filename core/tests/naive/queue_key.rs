@@ -2,6 +2,7 @@
 
 use tenure_core::entry::{Entry, EntryKind};
 use tenure_core::ids::{Ballot, Epoch, Fence, NodeId, Round};
+use tenure_core::machine::answer::Event;
 use tenure_core::machine::codec;
 use tenure_core::machine::command::Command;
 use tenure_core::machine::level::Level;
@@ -27,6 +28,14 @@ pub(crate) struct QueueKey {
 pub(crate) const FENCE_FLOOR: Fence = Fence::new(1 << 20);
 
 impl QueueKey {
+    /// The command that an event answers, if it is an answer.
+    pub(crate) fn command_of(&self, event: &Event) -> Option<&Command> {
+        let Event::Answered { command_id, .. } = event else {
+            return None;
+        };
+        self.commands.iter().find(|it| it.command_id == *command_id)
+    }
+
     /// Encodes the entry. `round` numbers the leaders, and the cluster begins with `level`.
     pub(crate) fn entry(&self, round: u64, level: Level) -> Entry {
         let stamp = ClusterTime::from_nanos(self.stamp);

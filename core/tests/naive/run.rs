@@ -39,7 +39,7 @@ fn tight() -> Limits {
 }
 
 /// The configuration, with all servers that can be drawn.
-fn cluster() -> Shared {
+pub(crate) fn cluster() -> Shared {
     let member = |node| Member {
         node: NodeId::new(node),
         peer: format!("10.0.0.{node}:1"),
@@ -50,7 +50,7 @@ fn cluster() -> Shared {
 }
 
 /// How often each kind of event occurred.
-type Met = BTreeMap<String, u64>;
+pub(crate) type Met = BTreeMap<String, u64>;
 
 struct World {
     level: Level,
@@ -135,7 +135,7 @@ impl World {
             .apply(Slot::new(self.slot), &entry, &mut events);
         self.book.hear(&turn.commands, &events);
         self.meet(turn, &events);
-        self.tell(turn, &events);
+        self.told.push(tell(self.slot, turn, &events));
         let after = Observation::of(&self.machine, &self.book.known);
         let settled = self
             .machine
@@ -181,19 +181,7 @@ impl World {
     fn restart(&mut self) -> Result<(), Broken> {
         let digest = self.machine.digest();
         self.machine.open_snapshot();
-        let mut chunks = Vec::new();
-        let id = loop {
-            match self.machine.snapshot_slice(64).expect("one is open") {
-                Slice::More => {}
-                Slice::Chunk { bytes, .. } => chunks.push(bytes),
-                Slice::Done { id, .. } => break id,
-            }
-        };
-        let mut restore = Restore::new(id, self.limits, Seed::new(self.slot));
-        for chunk in &chunks {
-            restore.chunk(chunk).expect("its own snapshot");
-        }
-        self.machine = restore.finish().expect("its own snapshot");
+        self.machine = restored(&mut self.machine, self.limits);
         same("a snapshot is the whole", &digest, &self.machine.digest())?;
         let after = Observation::of(&self.machine, &self.book.known);
         same("a snapshot is the whole", &self.before, &after)
@@ -225,25 +213,28 @@ impl World {
         }
     }
 
-    fn tell(&mut self, turn: &QueueKey, events: &[Event]) {
-        let mut told = format!("{} {:?} at {}", self.slot, turn.kind, turn.stamp);
-        for command in &turn.commands {
-            told += &format!(
-                "\n    {} {:?} {:?}",
-                command.zone, command.client, command.operation
-            );
-        }
-        for event in events {
-            told += &format!("\n      {event:?}");
-        }
-        self.told.push(told);
-    }
-
     fn meet(&mut self, turn: &QueueKey, events: &[Event]) {
         for event in events {
             *self.met.entry(words::word(turn, event)).or_default() += 1;
         }
     }
+}
+
+/// Writes the rest of the open snapshot, and builds a machine with another seed from it.
+pub(crate) fn restored(machine: &mut Machine, limits: Limits) -> Machine {
+    let mut chunks = Vec::new();
+    let id = loop {
+        match machine.snapshot_slice(64).expect("one is open") {
+            Slice::More => {}
+            Slice::Chunk { bytes, .. } => chunks.push(bytes),
+            Slice::Done { id, .. } => break id,
+        }
+    };
+    let mut restore = Restore::new(id, limits, Seed::new(machine.applied().get()));
+    for chunk in &chunks {
+        restore.chunk(chunk).expect("its own snapshot");
+    }
+    restore.finish().expect("its own snapshot")
 }
 
 /// Compares the events in any order. Only the order of an entry's own commands is promised.
@@ -256,7 +247,7 @@ fn same_events(model: &[Event], machine: &[Event]) -> Result<(), Broken> {
     same("the model says the same", &sorted(model), &sorted(machine))
 }
 
-fn same<T: Eq + core::fmt::Debug>(
+pub(crate) fn same<T: Eq + core::fmt::Debug>(
     what: &'static str,
     model: &T,
     machine: &T,
@@ -266,22 +257,40 @@ fn same<T: Eq + core::fmt::Debug>(
     })
 }
 
+/// An entry and its events, as text.
+pub(crate) fn tell(slot: u64, turn: &QueueKey, events: &[Event]) -> String {
+    let mut told = format!("{slot} {:?} at {}", turn.kind, turn.stamp);
+    for command in &turn.commands {
+        told += &format!(
+            "\n    {} {:?} {:?}",
+            command.zone, command.client, command.operation
+        );
+    }
+    for event in events {
+        told += &format!("\n      {event:?}");
+    }
+    told
+}
+
+/// Adds the latest entries to a broken promise.
+pub(crate) fn after_entries(Broken(promise, shown): Broken, told: &[String]) -> Broken {
+    let told = told[told.len().saturating_sub(TOLD)..].join("\n");
+    Broken(promise, format!("{shown}\n{told}"))
+}
+
 /// How many entries are shown before a broken promise.
 const TOLD: usize = 60;
 
 fn run(level: Level, limits: Limits, with_model: bool, steps: &[Step]) -> Result<Met, Broken> {
     let mut world = World::new(level, limits, with_model);
     for step in steps {
-        if let Err(Broken(promise, shown)) = world.step(step) {
-            let from = world.told.len().saturating_sub(TOLD);
-            let told = world.told[from..].join("\n");
-            return Err(Broken(promise, format!("{shown}\n{told}")));
-        }
+        let done = world.step(step);
+        done.map_err(|broken| after_entries(broken, &world.told))?;
     }
     Ok(world.met)
 }
 
-fn failed(Broken(promise, shown): Broken) -> TestCaseError {
+pub(crate) fn failed(Broken(promise, shown): Broken) -> TestCaseError {
     TestCaseError::fail(format!("{promise}: {shown}"))
 }
 

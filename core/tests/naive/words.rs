@@ -117,9 +117,8 @@ pub(crate) const WORDS: &[&str] = &[
 pub(crate) fn word(turn: &QueueKey, event: &Event) -> String {
     let word = match event {
         Event::Ended { answer, .. } => return format!("wait ended: {}", answer_word(answer)),
-        Event::Answered { command_id, answer } => {
-            let mut commands = turn.commands.iter();
-            let asked = commands.find(|command| command.command_id == *command_id);
+        Event::Answered { answer, .. } => {
+            let asked = turn.command_of(event);
             let special = asked.and_then(|command| special_word(command, answer));
             special.unwrap_or_else(|| answer_word(answer))
         }
@@ -211,7 +210,20 @@ pub(crate) const fn refusal_word(refusal: &Refusal) -> &'static str {
             Table::Entries => "refused: quota of entries",
             Table::Taken => "refused: quota of taken",
             Table::Cards => "refused: quota of cards",
+            Table::Rules => "refused: quota of limits",
+            Table::Applying => "refused: quota of limits that apply",
+            Table::QueueItems => "refused: quota of items",
+            Table::QueueBytes => "refused: quota of a queue's bytes",
+            Table::ItemBytes => "refused: quota of a zone's bytes",
+            Table::Selectors => "refused: quota of selectors",
         },
+        Refusal::Limited { .. } => "refused: limited",
+        Refusal::NoSuchLimit => "refused: no-such-limit",
+        Refusal::GroupInUse { .. } => "refused: group-in-use",
+        Refusal::OtherGroup => "refused: other-group",
+        Refusal::NoItem => "refused: no-item",
+        Refusal::NoSuchItem => "refused: no-such-item",
+        Refusal::ItemTaken => "refused: item-taken",
         Refusal::UserFull(_) => "refused: quota of a user",
         Refusal::HasCapacity { .. } => "refused: has-capacity",
         Refusal::NoPermits => "refused: no-permits",

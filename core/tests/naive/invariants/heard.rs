@@ -157,6 +157,13 @@ impl Ledger {
             | Answer::Resized { .. }
             | Answer::Forced { .. }
             | Answer::Killed { .. }
+            | Answer::LimitSet { .. }
+            | Answer::LimitRemoved { .. }
+            | Answer::Pushed { .. }
+            | Answer::Completed { .. }
+            | Answer::AttemptFailed { .. }
+            | Answer::ItemRetried { .. }
+            | Answer::ItemDropped { .. }
             | Answer::Refused(_) => Ok(()),
         }
     }

@@ -89,6 +89,13 @@ impl Zone {
             Operation::Write(write) => self.write(write, limits, told),
             Operation::Pass { key, fence } => self.pass(key, *fence, limits, told),
             Operation::Configure(_) => panic!("it is about no zone"),
+            Operation::SetLimit { .. }
+            | Operation::RemoveLimit { .. }
+            | Operation::Push { .. }
+            | Operation::Complete { .. }
+            | Operation::FailAttempt { .. }
+            | Operation::RetryItem { .. }
+            | Operation::DropItem { .. } => panic!("`work` has the model of limits and queues"),
         }
     }
 
@@ -370,6 +377,13 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
             command.client == Client::None
         }
         Operation::Pass { .. }
+        | Operation::SetLimit { .. }
+        | Operation::RemoveLimit { .. }
+        | Operation::Push { .. }
+        | Operation::Complete { .. }
+        | Operation::FailAttempt { .. }
+        | Operation::RetryItem { .. }
+        | Operation::DropItem { .. }
         | Operation::Release { .. }
         | Operation::Transfer { .. }
         | Operation::Cancel { .. }
@@ -456,6 +470,13 @@ pub(crate) fn make_other(operation: &mut Operation, keys: &[Key]) -> Option<()> 
         | Operation::CallerLeft { .. }
         | Operation::Unheard { .. }
         | Operation::KeepAlive { .. }
+        | Operation::SetLimit { .. }
+        | Operation::RemoveLimit { .. }
+        | Operation::Push { .. }
+        | Operation::Complete { .. }
+        | Operation::FailAttempt { .. }
+        | Operation::RetryItem { .. }
+        | Operation::DropItem { .. }
         | Operation::Configure(_) => return None,
     }
     Some(())
@@ -497,6 +518,17 @@ pub(crate) fn answer_word(answer: &Answer) -> &'static str {
         Answer::Forced { .. } => "forced",
         Answer::Killed { .. } => "killed",
         Answer::Configured { .. } => "configured",
+        Answer::LimitSet { is_new: true } => "limit added",
+        Answer::LimitSet { .. } => "limit changed",
+        Answer::LimitRemoved { overrides: 0 } => "limit removed",
+        Answer::LimitRemoved { .. } => "limit removed with overrides",
+        Answer::Pushed { replaced: true, .. } => "item replaced",
+        Answer::Pushed { .. } => "item pushed",
+        Answer::Completed { .. } => "item done",
+        Answer::AttemptFailed { retry_ms: None, .. } => "last attempt failed",
+        Answer::AttemptFailed { .. } => "attempt failed",
+        Answer::ItemRetried { .. } => "item retried",
+        Answer::ItemDropped { .. } => "item dropped",
         Answer::Refused(Refusal::Held { by }) if by.iter().any(|one| one.delay_ms.is_some()) => {
             "refused: held in a lock delay"
         }

@@ -1,0 +1,308 @@
+//! Checks limits and work queues, together with ordinary locks, sessions, offers and expiry.
+//!
+//! The model follows the machine's events. It accepts the claim that the machine serves and the
+//! channel that it chooses if the rules allow them, and after each entry it searches for a claim that
+//! waits without a reason. A second machine with another seed continues from snapshots, and must report
+//! the same events.
+//!
+//! | file | |
+//! |---|---|
+//! | `draw` | random steps that can be shrunk |
+//! | `book` | what clients know, and the commands that steps mean for them |
+//! | `rules` | limits, and the counters of a claim |
+//! | `items` | the items of all queues, in one list |
+//! | `ledger` | grants and waiting claims, and the promises about them |
+
+mod book;
+mod draw;
+mod items;
+mod ledger;
+mod rules;
+
+use crate::invariants::{Broken, Checked, hold};
+use crate::queue_key::{Kind, QueueKey};
+use crate::run::{Met, after_entries, cluster, failed, restored, same, tell};
+use crate::words;
+use book::Book;
+use draw::{Ask, Step};
+use ledger::Ledger;
+use proptest::prelude::*;
+use proptest::strategy::ValueTree;
+use proptest::test_runner::{Config, RngSeed, TestRunner};
+use tenure_core::config::Reach;
+use tenure_core::entry::Entry;
+use tenure_core::ids::{Seed, ZoneId};
+use tenure_core::machine::key::Key;
+use tenure_core::machine::level::Level;
+use tenure_core::machine::{Limits, Machine};
+use tenure_core::query::{self, ItemQuery, ItemView, Paging};
+
+const ZONE: ZoneId = ZoneId::new(0);
+const QUEUES: [&str; 2] = ["q", "r"];
+/// The nanoseconds of a millisecond.
+const MS: u64 = 1_000_000;
+/// How many entries are applied while a snapshot is being written.
+const ENTRIES_DURING_SNAPSHOT: usize = 3;
+
+/// How entries are made, and so how much can be checked.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Pace {
+    /// An entry has one command, or moves the time up to the next end. Every answer, every item and the
+    /// order of channels are checked.
+    Calm,
+    /// An entry has several commands, and room for only two ends or grants. It is not promised which
+    /// entry ends a delay, so items are only accounted for.
+    Hurried,
+    /// The same with conversions, transfers, permits and static locks of sessions, which the model does
+    /// not know. The machine's audit and the second machine are the only checks.
+    Wild,
+}
+
+impl Pace {
+    /// Limits so low that they are reached.
+    fn limits(self) -> Limits {
+        let limits = Limits {
+            locks: 36,
+            rules: 7,
+            queue_items: 10,
+            selectors: 4,
+            ..Limits::default()
+        };
+        match self {
+            Self::Calm => limits,
+            Self::Hurried | Self::Wild => Limits {
+                expiry_batch: 2,
+                overdue_batch: 2,
+                deadlock_visits: 1,
+                ..limits
+            },
+        }
+    }
+}
+
+struct World {
+    pace: Pace,
+    machine: Machine,
+    /// The machine that continues from snapshots.
+    twin: Machine,
+    /// The entries since the twin began a snapshot, if it writes one.
+    since_snapshot: Option<Vec<Entry>>,
+    book: Book,
+    ledger: Ledger,
+    /// The latest entries, shown with a broken promise.
+    told: Vec<String>,
+}
+
+impl World {
+    fn new(pace: Pace) -> Self {
+        let new = |seed| Machine::configured(pace.limits(), Seed::new(seed)).in_cluster(cluster());
+        let mut world = Self {
+            pace,
+            machine: new(7),
+            twin: new(8),
+            since_snapshot: None,
+            book: Book::new(pace),
+            ledger: Ledger::new(pace),
+            told: Vec::new(),
+        };
+        world.apply(Kind::Lead, MS, &[]).expect("a leader");
+        world
+    }
+
+    fn step(&mut self, step: &Step) -> Checked {
+        let until = self.machine.stamp().as_nanos() + step.gap_ms * MS;
+        if step.begins_snapshot && self.since_snapshot.is_none() {
+            self.twin.open_snapshot();
+            self.since_snapshot = Some(Vec::new());
+        }
+        if self.pace != Pace::Calm {
+            self.apply(Kind::Batch, until, &step.asks)?;
+            while step.settles && !is_settled(&self.machine) {
+                self.apply(Kind::Noop, until, &[])?;
+            }
+            return Ok(());
+        }
+        while self.machine.stamp().as_nanos() < until {
+            let due = self.machine.next_deadline().map(|due| due.as_nanos());
+            self.apply(Kind::Noop, due.unwrap_or(until).min(until), &[])?;
+        }
+        let mut singles = step.asks.chunks(1);
+        singles.try_for_each(|ask| self.apply(Kind::Batch, until, ask))
+    }
+
+    fn apply(&mut self, kind: Kind, stamp: u64, asks: &[Ask]) -> Checked {
+        let commands = self.book.commands(asks, &self.machine);
+        let turn = QueueKey {
+            kind,
+            stamp,
+            commands,
+        };
+        let (slot, entry) = (self.machine.applied().next(), turn.entry(1, Level::IN_TIME));
+        let (mut events, mut again) = (Vec::new(), Vec::new());
+        self.machine.apply(slot, &entry, &mut events);
+        self.told.push(tell(slot.get(), &turn, &events));
+        let audit = self.machine.audit();
+        hold(audit.is_ok(), "the tables agree", || format!("{audit:?}"))?;
+        self.twin.apply(slot, &entry, &mut again);
+        same("seeds and snapshots change no event", &events, &again)?;
+        self.finish_snapshot(entry)?;
+        let items = items_of(&self.machine);
+        self.book.hear(&turn, &events, &self.machine, &items);
+        for event in &events {
+            self.ledger.meet(&words::word(&turn, event));
+        }
+        if self.pace == Pace::Wild {
+            return Ok(());
+        }
+        self.ledger.check(&turn, &events, &self.machine, &items)
+    }
+
+    /// Replaces the twin with its snapshot and the entries since, when there are enough of them.
+    fn finish_snapshot(&mut self, entry: Entry) -> Checked {
+        if let Some(entries) = &mut self.since_snapshot {
+            entries.push(entry);
+        }
+        let are_enough = |entries: &mut Vec<Entry>| entries.len() == ENTRIES_DURING_SNAPSHOT;
+        let Some(entries) = self.since_snapshot.take_if(are_enough) else {
+            return Ok(());
+        };
+        self.twin = restored(&mut self.twin, self.pace.limits());
+        for entry in &entries {
+            let slot = self.twin.applied().next();
+            self.twin.apply(slot, entry, &mut Vec::new());
+        }
+        self.ledger.meet("continued from a snapshot");
+        let [own, twin] = [&self.machine, &self.twin].map(|it| (it.digest(), it.state_hash()));
+        same("a snapshot is the whole", &own, &twin)
+    }
+}
+
+/// Whether no work is left for the next entry.
+fn is_settled(machine: &Machine) -> bool {
+    let due = machine.next_deadline();
+    due.is_none_or(|due| due > machine.stamp())
+}
+
+/// The items of all queues, ordered by number.
+fn items_of(machine: &Machine) -> Vec<ItemView> {
+    let of_queue = |queue| {
+        let query = ItemQuery {
+            queue: Key::channel(queue, None).expect("a name"),
+            state: None,
+            paging: Paging::default(),
+        };
+        query::items(machine, (ZONE, &query), &Reach::ALL, machine.stamp()).rows
+    };
+    let mut items: Vec<ItemView> = QUEUES.into_iter().flat_map(of_queue).collect();
+    items.sort_by_key(|item| item.id);
+    items
+}
+
+fn run(pace: Pace, steps: &[Step]) -> Result<Met, Broken> {
+    let mut world = World::new(pace);
+    for step in steps {
+        let done = world.step(step);
+        done.map_err(|broken| after_entries(broken, &world.told))?;
+    }
+    Ok(world.ledger.into_met())
+}
+
+/// `PROPTEST_RNG_SEED` and `PROPTEST_CASES` choose other histories for the property tests.
+fn config() -> Config {
+    Config {
+        cases: if cfg!(feature = "long-tests") { 60 } else { 6 },
+        rng_seed: RngSeed::Fixed(7),
+        max_shrink_time: 20_000,
+        max_shrink_iters: 20_000,
+        failure_persistence: None,
+        ..Config::default()
+    }
+}
+
+proptest! {
+    #![proptest_config(config())]
+
+    #[test]
+    fn limits_and_queues_do_what_was_promised(steps in draw::steps(1..250)) {
+        run(Pace::Calm, &steps).map_err(failed)?;
+    }
+
+    #[test]
+    fn limits_and_queues_keep_their_promises_while_work_is_left(steps in draw::steps(1..250)) {
+        run(Pace::Hurried, &steps).map_err(failed)?;
+    }
+
+    #[test]
+    fn limits_and_queues_stay_sound_beside_all_other_commands(steps in draw::steps(1..250)) {
+        run(Pace::Wild, &steps).map_err(failed)?;
+    }
+}
+
+/// The events and situations that the steps must lead to.
+const CASES: &[&str] = &[
+    "a channel is stopped by a limit",
+    "a channel is stopped by a lock delay",
+    "a channel is stopped by a taint",
+    "a claim waits for another lock than at first",
+    "a delay ends",
+    "a failed item is removed",
+    "a maximum is below its use",
+    "a release puts an item back",
+    "a successor ends the attempts at an item",
+    "a waiting claim gets permits",
+    "a waiting worker gets an item",
+    "an item is offered",
+    "an offered item is not taken",
+    "an override counts",
+    "attempt failed",
+    "chosen among several: oldest",
+    "chosen among several: priority",
+    "chosen among several: random",
+    "chosen among several: round-robin",
+    "continued from a snapshot",
+    "event: lost",
+    "event: lost by force",
+    "event: lost with a killed session",
+    "event: passed over",
+    "item done",
+    "item dropped",
+    "item replaced",
+    "item retried",
+    "last attempt failed",
+    "limit changed",
+    "limit removed with overrides",
+    "refused: group-in-use",
+    "refused: item-taken",
+    "refused: limited",
+    "refused: no-item",
+    "refused: other-group",
+    "refused: quota of items",
+    "refused: quota of limits",
+    "refused: quota of selectors",
+    "wait ended: refused: limited",
+    "wait ended: refused: no-item",
+    "work is left",
+];
+
+#[test]
+fn every_case_of_limits_and_queues_is_met() {
+    let mut runner = TestRunner::new(Config {
+        rng_seed: RngSeed::Fixed(8),
+        ..config()
+    });
+    let mut met = Met::new();
+    for pace in [Pace::Calm, Pace::Hurried].into_iter().cycle().take(40) {
+        let drawn = draw::steps(200..250).new_tree(&mut runner);
+        let one = run(pace, &drawn.expect("a drawing").current());
+        let one = one.unwrap_or_else(|Broken(promise, shown)| panic!("{promise}: {shown}"));
+        for (word, count) in one {
+            *met.entry(word).or_default() += count;
+        }
+        if CASES.iter().all(|case| met.contains_key(*case)) {
+            return;
+        }
+    }
+    let is_missing = |case: &&&str| !met.contains_key(**case);
+    let missing: Vec<_> = CASES.iter().filter(is_missing).collect();
+    panic!("{missing:?} never occur, but {met:#?}");
+}

@@ -1,0 +1,232 @@
+//! Grants and waiting claims, as commands and events tell them. A command takes effect before the events
+//! that it causes, except that a new claim is judged after them.
+
+mod accounts;
+mod claims;
+mod serving;
+mod settled;
+
+use super::items::Items;
+use super::rules::{Need, Rules};
+use super::{MS, Pace, ZONE};
+use crate::invariants::{Checked, hold};
+use crate::queue_key::QueueKey;
+use crate::run::{Met, same};
+use accounts::Accounts;
+use claims::Claim;
+use tenure_core::ids::{Fence, ItemId, SessionId};
+use tenure_core::machine::Machine;
+use tenure_core::machine::answer::{Answer, Event, Refusal};
+use tenure_core::machine::command::{Command, Operation};
+use tenure_core::machine::key::Key;
+use tenure_core::query::ItemView;
+
+/// What a claim is offered or granted.
+#[derive(Clone, Debug, Default)]
+struct Share {
+    needs: Vec<Need>,
+    channel: Option<Key>,
+}
+
+#[derive(Debug)]
+struct Held {
+    fence: Fence,
+    share: Share,
+    session: Option<SessionId>,
+    delay_ms: u64,
+    /// When its locks are free, if the grant has ended.
+    free_from: Option<u64>,
+}
+
+pub(super) struct Ledger {
+    pace: Pace,
+    now: u64,
+    rules: Rules,
+    /// Only at a calm pace.
+    items: Items,
+    accounts: Accounts,
+    tainted: Vec<Key>,
+    held: Vec<Held>,
+    waiting: Vec<Claim>,
+    /// For each channel that a round robin took, those that it could have taken at each of its turns since.
+    overdue: Vec<(Key, Option<Vec<Key>>)>,
+    /// Whether the present events have a single cause, so that the order among claims and channels is known.
+    is_in_order: bool,
+    met: Met,
+}
+
+impl Ledger {
+    pub(super) fn new(pace: Pace) -> Self {
+        Self {
+            pace,
+            now: 0,
+            rules: Rules::new(pace.limits().rules),
+            items: Items::new(pace.limits().queue_items),
+            accounts: Accounts::default(),
+            tainted: Vec::new(),
+            held: Vec::new(),
+            waiting: Vec::new(),
+            overdue: Vec::new(),
+            is_in_order: false,
+            met: Met::new(),
+        }
+    }
+
+    pub(super) fn meet(&mut self, case: &str) {
+        *self.met.entry(case.to_owned()).or_default() += 1;
+    }
+
+    pub(super) fn into_met(self) -> Met {
+        self.met
+    }
+
+    /// Follows an entry. `machine` and `items` show the state after it.
+    pub(super) fn check(
+        &mut self,
+        turn: &QueueKey,
+        events: &[Event],
+        machine: &Machine,
+        items: &[ItemView],
+    ) -> Checked {
+        let now = machine.stamp().as_nanos();
+        self.now = now;
+        self.items.pass_time(now);
+        self.held
+            .retain(|held| held.free_from.is_none_or(|from| from > now));
+        let mut rest = events;
+        while !rest.is_empty() {
+            let count = rest.iter().take_while(|it| turn.command_of(it).is_none());
+            let count = count.count();
+            let answered = rest.get(count).and_then(|event| match event {
+                Event::Answered { answer, .. } => turn.command_of(event).zip(Some(answer)),
+                _ => None,
+            });
+            let has_one_cause = answered.is_some_and(|(command, _)| has_one_effect(command));
+            self.is_in_order = self.pace == Pace::Calm && has_one_cause;
+            answered.map_or(Ok(()), |(command, answer)| self.obey(command, answer))?;
+            (0..count).try_for_each(|at| self.hear(&rest[at..], machine))?;
+            answered.map_or(Ok(()), |(command, answer)| self.hear_claim(command, answer))?;
+            rest = rest.get(count + 1..).unwrap_or_default();
+        }
+        for claim in &mut self.waiting {
+            let view = machine.ticket(ZONE, claim.ticket());
+            claim.set_away(view.is_none_or(|view| view.passed_over));
+        }
+        self.check_state(machine, items)
+    }
+
+    /// Applies a command, unless it is a claim or its effect comes as an event.
+    fn obey(&mut self, command: &Command, answer: &Answer) -> Checked {
+        if let Answer::Refused(Refusal::Outdated | Refusal::ZoneClosed) = answer {
+            return Ok(());
+        }
+        let operation = &command.operation;
+        let expected = match operation {
+            Operation::SetLimit { name, group, max } => Some(self.rules.set(name, group, *max)),
+            Operation::RemoveLimit { name } => Some(self.rules.remove(name)),
+            _ if self.pace == Pace::Calm => self.obey_items(operation, answer),
+            _ => None,
+        };
+        if let Some(expected) = expected {
+            let expected = expected.unwrap_or_else(Answer::Refused);
+            same("the model answers the same", &expected, answer)?;
+        }
+        match (operation, answer) {
+            (_, Answer::Refused(_) | Answer::Released { already: true, .. }) => {}
+            (Operation::Release { fence, .. }, _) => self.release(*fence)?,
+            (Operation::Complete { fence, .. } | Operation::FailAttempt { fence, .. }, _) => {
+                let held = self.held.iter().find(|held| held.fence == *fence);
+                let channel = held.and_then(|held| held.share.channel.as_ref());
+                self.accounts.report(channel, answer)?;
+                self.release(*fence)?;
+            }
+            (Operation::CloseSession { session }, _) => {
+                let own = self.held.iter().filter(|it| it.session == Some(*session));
+                let own = own.filter(|held| held.free_from.is_none());
+                let own: Vec<Fence> = own.map(|held| held.fence).collect();
+                own.into_iter().try_for_each(|fence| self.release(fence))?;
+            }
+            (Operation::Write(write), _) => {
+                self.tainted.retain(|key| *key != write.key);
+                let has_some = write.taints.as_ref().is_some_and(|it| !it.is_empty());
+                self.tainted.extend(has_some.then(|| write.key.clone()));
+            }
+            _ => self.accounts.hear(operation, answer, self.now)?,
+        }
+        Ok(())
+    }
+
+    /// Applies a command for items, and returns the model's answer.
+    fn obey_items(&mut self, to: &Operation, told: &Answer) -> Option<Result<Answer, Refusal>> {
+        let is_held = |fence: &Fence| {
+            let mut all = self.held.iter();
+            all.any(|held| held.fence == *fence && held.free_from.is_none())
+        };
+        Some(match (to, told) {
+            (Operation::Push { .. }, Answer::Pushed { item, .. }) => self.items.push(to, *item),
+            (Operation::Push { .. }, _) => self.items.push(to, ItemId::default()),
+            (Operation::Complete { fence, .. } | Operation::FailAttempt { fence, .. }, _)
+                if !is_held(fence) =>
+            {
+                Err(Refusal::NotHeld)
+            }
+            (Operation::Complete { fence, .. }, _) => self.items.complete(*fence),
+            (Operation::FailAttempt { fence, .. }, _) => self.items.put_back(*fence, true),
+            (Operation::RetryItem { item, .. } | Operation::DropItem { item, .. }, _) => {
+                let offers = self.waiting.iter().filter_map(Claim::offer);
+                let offered: Vec<&Key> = offers.filter_map(|it| it.channel.as_ref()).collect();
+                let retries = matches!(to, Operation::RetryItem { .. });
+                self.items.retry_or_drop(*item, retries, &offered)
+            }
+            _ => return None,
+        })
+    }
+
+    fn release(&mut self, fence: Fence) -> Checked {
+        let is_held = |held: &&mut Held| held.fence == fence && held.free_from.is_none();
+        let found = self.held.iter_mut().find(is_held);
+        let was_held = found.map(|held| held.free_from = Some(self.now));
+        hold(was_held.is_some(), "a grant ends once", || {
+            fence.to_string()
+        })?;
+        // Most grants have no item, or have reported on it.
+        drop(self.items.put_back(fence, false));
+        Ok(())
+    }
+
+    /// Follows the first of these events.
+    fn hear(&mut self, events: &[Event], machine: &Machine) -> Checked {
+        match &events[0] {
+            Event::Lost { fence, .. } => {
+                for held in self.held.iter_mut().filter(|held| held.fence == *fence) {
+                    held.free_from = Some(self.now + held.delay_ms * MS);
+                }
+                drop(self.items.put_back(*fence, true));
+                Ok(())
+            }
+            Event::Offered { ticket } => self.hear_offer(*ticket, &events[1..], machine),
+            Event::PassedOver { ticket } => {
+                let mut claim = self.leave(*ticket)?;
+                if claim.offer().is_some_and(|offer| offer.channel.is_some()) {
+                    self.meet("an offered item is not taken");
+                }
+                claim.pass_over();
+                self.waiting.push(claim);
+                Ok(())
+            }
+            Event::Ended { ticket, answer } => self.hear_end(*ticket, answer),
+            Event::Answered { .. }
+            | Event::Revoked { .. }
+            | Event::SessionExpired { .. }
+            | Event::SessionKilled { .. } => Ok(()),
+        }
+    }
+}
+
+/// Whether a command frees or adds one thing at most.
+const fn has_one_effect(command: &Command) -> bool {
+    !matches!(
+        command.operation,
+        Operation::CloseSession { .. } | Operation::Kill(_) | Operation::RemoveLimit { .. }
+    )
+}

@@ -1,0 +1,175 @@
+//! Claims, and what stops them.
+
+use super::{Ledger, Share};
+use crate::work::MS;
+use crate::work::book::SELECTED;
+use crate::work::rules::{Need, Pairs, Resource};
+use tenure_core::ids::TicketId;
+use tenure_core::machine::command::{Acquire, Mode};
+use tenure_core::machine::key::{Key, Value};
+use tenure_core::query::{ChannelOrder, ItemView, Selector};
+
+/// A level of priority counts like an arrival this much earlier.
+const PRIORITY_STEP: u64 = 60_000 * MS;
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Wish {
+    /// Ordinary locks, and perhaps a number of permits for some pairs.
+    Locks(Vec<Need>, Option<(Pairs, u32)>),
+    Item(Worker),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Worker {
+    pub(super) queue: String,
+    pub(super) order: ChannelOrder,
+    selected: Pairs,
+    is_tolerant: bool,
+}
+
+impl Worker {
+    fn of(claim: &Acquire) -> Self {
+        let pairs = claim.parts.first().key.pairs();
+        let has = |text: String| pairs.iter().any(|it| it.1 == Value::String(text.clone()));
+        let is_selected = |text: &&str| has(Selector::parse(text).expect("valid").to_string());
+        let selected = SELECTED.into_iter().filter(is_selected);
+        let selected = selected.flat_map(|text| Key::from_pair_list(text).expect("valid").pairs());
+        let mut orders = ChannelOrder::ALL.into_iter();
+        Self {
+            queue: claim.parts.first().key.queue().to_owned(),
+            order: orders.find(|it| has(it.name().into())).expect("an order"),
+            selected: selected.collect(),
+            is_tolerant: !claim.tolerates.is_empty(),
+        }
+    }
+
+    pub(super) fn selects(&self, channel: &Key) -> bool {
+        let pairs = channel.pairs();
+        channel.queue() == self.queue && self.selected.iter().all(|pair| pairs.contains(pair))
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Claim {
+    pub(super) wish: Wish,
+    /// The lowest is served first.
+    turn: (u64, TicketId),
+    /// Whether others go first because it has no client.
+    is_away: bool,
+    offer: Option<Share>,
+    /// The resources that it lacked when it began to wait.
+    pub(super) lacked: Vec<Resource>,
+}
+
+impl Claim {
+    pub(super) fn new(claim: &Acquire, now: u64, ticket: Option<TicketId>) -> Self {
+        let (mut locks, mut limited) = (Vec::new(), None);
+        for part in claim.parts.iter() {
+            let pairs = part.key.pairs();
+            match pairs.iter().find(|(name, _)| name == "_limits").cloned() {
+                Some((_, Value::U32(n))) => limited = Some((pairs, n)),
+                _ => locks.push(Need::of_lock(&part.key, part.mode == Mode::Exclusive)),
+            }
+        }
+        let came = now + u64::from(9 - claim.priority) * PRIORITY_STEP;
+        Self {
+            wish: match claim.parts.is_for_item() {
+                true => Wish::Item(Worker::of(claim)),
+                false => Wish::Locks(locks, limited),
+            },
+            turn: (came, ticket.unwrap_or(TicketId::new(u64::MAX))),
+            is_away: false,
+            offer: None,
+            lacked: Vec::new(),
+        }
+    }
+
+    pub(super) const fn ticket(&self) -> TicketId {
+        self.turn.1
+    }
+
+    pub(super) const fn offer(&self) -> Option<&Share> {
+        self.offer.as_ref()
+    }
+
+    pub(super) fn be_offered(&mut self, share: Share) {
+        self.offer = Some(share);
+    }
+
+    pub(super) fn pass_over(&mut self) {
+        (self.offer, self.is_away) = (None, true);
+    }
+
+    pub(super) const fn set_away(&mut self, is_away: bool) {
+        self.is_away = is_away;
+    }
+
+    /// Whether it waits for its turn.
+    pub(super) const fn is_present(&self) -> bool {
+        !self.is_away && self.offer.is_none()
+    }
+}
+
+impl Ledger {
+    /// The amount of a resource that is held or offered.
+    pub(super) fn used(&self, is_meant: impl Fn(&Need) -> bool) -> u32 {
+        let held = self.held.iter();
+        let held = held.filter(|held| held.free_from.is_none_or(|from| from > self.now));
+        let offered = self.waiting.iter().filter_map(Claim::offer);
+        let shares = held.map(|held| &held.share).chain(offered);
+        let needs = shares.flat_map(|share| &share.needs);
+        needs.filter(|need| is_meant(need)).map(|need| need.n).sum()
+    }
+
+    pub(super) fn has_room(&self, need: &Need) -> bool {
+        self.used(|other| other.resource == need.resource) + need.n <= need.max
+    }
+
+    /// What a claim takes by the present limits. A worker takes nothing until it has a channel.
+    pub(super) fn needs(&self, claim: &Claim, channel: Option<&Key>) -> Vec<Need> {
+        let (mut locks, limited) = match &claim.wish {
+            Wish::Locks(locks, limited) => (locks.clone(), limited.clone()),
+            Wish::Item(_) => {
+                let lock = channel.map(|key| Need::of_lock(key, true));
+                (Vec::from_iter(lock), channel.map(|key| (key.pairs(), 1)))
+            }
+        };
+        locks.extend(limited.iter().flat_map(|it| self.rules.needs(&it.0, it.1)));
+        locks
+    }
+
+    /// The resources of which too little is left for a claim that is no worker.
+    pub(super) fn lacks(&self, claim: &Claim) -> Vec<Resource> {
+        let needs = self.needs(claim, None).into_iter();
+        let lacking = needs.filter(|need| !self.has_room(need));
+        lacking.map(|need| need.resource).collect()
+    }
+
+    /// The waiting claims that go before this one.
+    pub(super) fn before<'a>(&'a self, claim: &'a Claim) -> impl Iterator<Item = &'a Claim> {
+        let all = self.waiting.iter();
+        all.filter(|other| other.is_present() && other.turn < claim.turn)
+    }
+
+    /// Whether a claim has a reason to wait: too little is left of a resource for it, or for an earlier
+    /// claim. An earlier claim that only lacks other resources is no reason.
+    pub(super) fn is_stopped(&self, claim: &Claim, channel: Option<&Key>) -> bool {
+        self.needs(claim, channel).iter().any(|need| {
+            let mut before = self.before(claim);
+            !self.has_room(need) || before.any(|it| self.lacks(it).contains(&need.resource))
+        })
+    }
+
+    pub(super) fn accepts(&self, worker: &Worker, channel: &Key) -> bool {
+        worker.selects(channel) && (worker.is_tolerant || !self.tainted.contains(channel))
+    }
+
+    /// Whether a claim could be served. `ready` are the next items of the channels.
+    pub(super) fn is_servable(&self, claim: &Claim, ready: &[ItemView]) -> bool {
+        let Wish::Item(worker) = &claim.wish else {
+            return !self.is_stopped(claim, None);
+        };
+        let mut channels = ready.iter().map(|item| &item.channel);
+        channels.any(|key| self.accepts(worker, key) && !self.is_stopped(claim, Some(key)))
+    }
+}
