@@ -483,7 +483,7 @@ impl Machine {
             }
         });
         if was_offered {
-            self.forget_offered_locks(at);
+            self.wait_for_own_pairs(at);
         }
     }
 }

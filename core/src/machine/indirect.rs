@@ -354,9 +354,10 @@ impl Machine {
         self.tickets.change(at, |ticket| ticket.entries = next);
     }
 
-    /// Takes an indirect claim out of the queues of the locks that it was offered. It waits for its
-    /// own pairs, where it holds back no other claim. The caller must then call [`Self::wake`].
-    pub(super) fn forget_offered_locks(&mut self, at: Ref<Ticket>) {
+    /// Takes an indirect claim without an offer out of its queues. It waits for its own pairs, where it
+    /// holds back no other claim, until its locks are found again. The caller must then call
+    /// [`Self::wake`].
+    pub(super) fn wait_for_own_pairs(&mut self, at: Ref<Ticket>) {
         let ticket = self.tickets.at(at);
         if let Some(own) = ticket.asked().and_then(Parts::indirect).cloned() {
             let zone = ticket.zone;

@@ -12,7 +12,7 @@ use super::hold::Wanted;
 use super::key::{Key, KeyKind, LIMIT_NAME, LIMITS_NAME, Value, check_name, text_in};
 use super::parts::Part;
 use super::queue_key::QueueKey;
-use super::state::Lock;
+use super::state::{Lock, Ticket};
 use super::table::Ref;
 use super::u64_of;
 use crate::ids::ZoneId;
@@ -187,9 +187,34 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let (limit, is_new) = self.judge_limit(zone, limit)?;
+        if is_new && limit.overrides().is_some() {
+            self.take_out_overridden(&limit);
+        }
         self.rules.put(limit);
         self.reconsider(zone, events);
         Ok(Answer::LimitSet { is_new })
+    }
+
+    /// Takes the claims to which a new override applies out of the queues of its limit. Otherwise they
+    /// would wait behind claims with which they share no counter. The caller must then call
+    /// [`Self::wake`].
+    fn take_out_overridden(&mut self, by: &Limit) {
+        let is_of_limit = |lock: &&Lock| {
+            lock.zone == by.zone && by.overrides() == Some(text_in(&lock.key, LIMIT_NAME))
+        };
+        let locks = self.queues.iter().map(|(_, it)| self.locks.at(it.lock));
+        let waiting = locks.filter(is_of_limit).flat_map(|it| self.waiters(it));
+        let mut visits = 0;
+        let overridden = waiting.filter_map(|(ticket, entry)| {
+            visits += 1;
+            let pairs = ticket.asked()?.indirect()?.key.as_bytes();
+            (!ticket.offered && by.group.applies_to(pairs)).then_some(entry.ticket)
+        });
+        let overridden: Vec<Ref<Ticket>> = overridden.collect();
+        self.budget.spend_visits(visits);
+        for at in overridden {
+            self.wait_for_own_pairs(at);
+        }
     }
 
     pub(super) fn limit_named(&self, zone: ZoneId, name: &str) -> Result<Ref<Limit>, Refusal> {

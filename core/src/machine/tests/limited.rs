@@ -10,6 +10,8 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec;
 
+mod overrides;
+
 pub(super) fn pairs(text: &str) -> Key {
     Key::from_pair_list(text).unwrap()
 }

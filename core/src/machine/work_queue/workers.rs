@@ -210,7 +210,8 @@ impl Machine {
             KeyKind::Plain | KeyKind::Limited => Vec::new(),
         };
         for lock in marked {
-            if !self.woken.contains(&lock) {
+            // After a change of limits many counters are marked, and the workers are behind them.
+            if !self.woken.iter().rev().any(|marked| *marked == lock) {
                 self.woken.push_back(lock);
             }
         }

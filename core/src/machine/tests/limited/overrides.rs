@@ -1,0 +1,22 @@
+//! Overrides that are added while claims wait.
+
+use super::*;
+
+#[test]
+fn a_new_override_serves_its_claims_in_turn_although_others_wait_before_them() {
+    let mut world = World::new();
+    world.limit("per-repo", "repo", 1);
+    world.granted(Client::None, job(WEB));
+    let others = [
+        r#"user="ann""#,
+        r#"user="bob""#,
+        r#"user="bob""#,
+        r#"user="bob", kind="test""#,
+    ];
+    let jobs = others.map(|other| waiting_job(&format!("{WEB}, {other}")));
+    let tickets = jobs.map(|job| world.queued(Client::None, job).0);
+
+    let (_, events) = world.told(Client::None, set("per-repo/bob", r#"user="bob""#, Some(2)));
+    assert_eq!(offers(&events), tickets[1..3]);
+    assert_eq!(world.limit_seen("per-repo").waiting, 1);
+}
