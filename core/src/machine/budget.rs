@@ -10,6 +10,9 @@ pub(super) struct WorkBudget {
     overdue: usize,
     /// Waits that searches for deadlocks may follow.
     visits: usize,
+    /// Channels that searches for waiting workers may pass. They are counted apart from `visits`, so
+    /// that they keep no new claim out of the entry.
+    channels: usize,
 }
 
 impl WorkBudget {
@@ -18,6 +21,7 @@ impl WorkBudget {
             keys,
             overdue,
             visits,
+            channels: visits,
         }
     }
 
@@ -27,6 +31,10 @@ impl WorkBudget {
 
     pub(super) const fn may_search(self) -> bool {
         self.visits > 0
+    }
+
+    pub(super) const fn may_pass_channels(self) -> bool {
+        self.channels > 0
     }
 
     /// The number of keys of expired claims that may be removed.
@@ -50,6 +58,10 @@ impl WorkBudget {
 
     pub(super) const fn spend_overdue(&mut self, keys: usize) {
         self.overdue = self.overdue.saturating_sub(keys);
+    }
+
+    pub(super) const fn spend_channels(&mut self, channels: usize) {
+        self.channels = self.channels.saturating_sub(channels);
     }
 
     pub(super) const fn spend_visits(&mut self, visits: usize) {

@@ -300,12 +300,15 @@ impl Machine {
         (at, asked): (Ref<Ticket>, &Parts),
         events: &mut Vec<Event>,
     ) {
-        if !self.has_room_for(at, false) {
+        // Each command may serve one claim, but not each may search a whole queue.
+        let may_search = !asked.is_for_item() || self.budget.may_pass_channels();
+        if !self.has_room_for(at, false) || !may_search {
             return self.defer(queue);
         }
         let (zone, mut passed) = (self.tickets.at(at).zone, 0);
         let resolved = self.resolve_ticket((self.tickets.at(at), asked), &mut passed);
         self.spend(passed / PASSED_FOR_A_KEY);
+        self.budget.spend_channels(passed);
         let parts = match resolved {
             Ok(Resolved::Free(parts)) => parts,
             Ok(Resolved::Blocked(part)) => return self.wait_only_for(at, &[part]),

@@ -13,6 +13,7 @@ use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
 
+mod searches;
 mod workers;
 
 fn channel(name: &str) -> Key {
