@@ -65,8 +65,8 @@ struct World {
     slot: u64,
     rounds: u64,
     met: Met,
-    /// The latest entries, shown with a broken promise.
-    told: Vec<String>,
+    /// The entries with their events. The latest are shown with a broken promise.
+    told: Vec<(QueueKey, Vec<Event>)>,
 }
 
 impl World {
@@ -135,7 +135,7 @@ impl World {
             .apply(Slot::new(self.slot), &entry, &mut events);
         self.book.hear(&turn.commands, &events);
         self.meet(turn, &events);
-        self.told.push(tell(self.slot, turn, &events));
+        self.told.push((turn.clone(), events.clone()));
         let after = Observation::of(&self.machine, &self.book.known);
         let settled = self
             .machine
@@ -258,7 +258,7 @@ pub(crate) fn same<T: Eq + core::fmt::Debug>(
 }
 
 /// An entry and its events, as text.
-pub(crate) fn tell(slot: u64, turn: &QueueKey, events: &[Event]) -> String {
+fn tell(slot: usize, turn: &QueueKey, events: &[Event]) -> String {
     let mut told = format!("{slot} {:?} at {}", turn.kind, turn.stamp);
     for command in &turn.commands {
         told += &format!(
@@ -273,8 +273,13 @@ pub(crate) fn tell(slot: u64, turn: &QueueKey, events: &[Event]) -> String {
 }
 
 /// Adds the latest entries to a broken promise.
-pub(crate) fn after_entries(Broken(promise, shown): Broken, told: &[String]) -> Broken {
-    let told = told[told.len().saturating_sub(TOLD)..].join("\n");
+pub(crate) fn after_entries(
+    Broken(promise, shown): Broken,
+    told: &[(QueueKey, Vec<Event>)],
+) -> Broken {
+    let latest = (1..).zip(told).skip(told.len().saturating_sub(TOLD));
+    let latest = latest.map(|(slot, (turn, events))| tell(slot, turn, events));
+    let told = latest.collect::<Vec<_>>().join("\n");
     Broken(promise, format!("{shown}\n{told}"))
 }
 

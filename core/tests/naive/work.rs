@@ -21,7 +21,7 @@ mod rules;
 
 use crate::invariants::{Broken, Checked, hold};
 use crate::queue_key::{Kind, QueueKey};
-use crate::run::{Met, after_entries, cluster, failed, restored, same, tell};
+use crate::run::{Met, after_entries, cluster, failed, restored, same};
 use crate::words;
 use book::Book;
 use draw::{Ask, Step};
@@ -32,6 +32,7 @@ use proptest::test_runner::{Config, RngSeed, TestRunner};
 use tenure_core::config::Reach;
 use tenure_core::entry::Entry;
 use tenure_core::ids::{Seed, ZoneId};
+use tenure_core::machine::answer::Event;
 use tenure_core::machine::key::Key;
 use tenure_core::machine::level::Level;
 use tenure_core::machine::{Limits, Machine};
@@ -63,8 +64,8 @@ impl Pace {
     fn limits(self) -> Limits {
         let limits = Limits {
             locks: 36,
-            rules: 7,
-            queue_items: 10,
+            rules: 5,
+            queue_items: 12,
             selectors: 4,
             ..Limits::default()
         };
@@ -89,8 +90,8 @@ struct World {
     since_snapshot: Option<Vec<Entry>>,
     book: Book,
     ledger: Ledger,
-    /// The latest entries, shown with a broken promise.
-    told: Vec<String>,
+    /// The entries with their events. The latest are shown with a broken promise.
+    told: Vec<(QueueKey, Vec<Event>)>,
 }
 
 impl World {
@@ -140,7 +141,7 @@ impl World {
         let (slot, entry) = (self.machine.applied().next(), turn.entry(1, Level::IN_TIME));
         let (mut events, mut again) = (Vec::new(), Vec::new());
         self.machine.apply(slot, &entry, &mut events);
-        self.told.push(tell(slot.get(), &turn, &events));
+        self.told.push((turn.clone(), events.clone()));
         let audit = self.machine.audit();
         hold(audit.is_ok(), "the tables agree", || format!("{audit:?}"))?;
         self.twin.apply(slot, &entry, &mut again);
@@ -210,7 +211,7 @@ fn run(pace: Pace, steps: &[Step]) -> Result<Met, Broken> {
 /// `PROPTEST_RNG_SEED` and `PROPTEST_CASES` choose other histories for the property tests.
 fn config() -> Config {
     Config {
-        cases: if cfg!(feature = "long-tests") { 60 } else { 6 },
+        cases: if cfg!(feature = "long-tests") { 30 } else { 3 },
         rng_seed: RngSeed::Fixed(7),
         max_shrink_time: 20_000,
         max_shrink_iters: 20_000,

@@ -137,7 +137,7 @@ impl Book {
             }
             Verb::Convert | Verb::Transfer => self.about_grant(verb, dice)?,
             Verb::Open | Verb::Close | Verb::Kill => self.about_session(verb, dice)?,
-            Verb::Push => push(dice, self.sent),
+            Verb::Push => self.push(dice),
             Verb::Retry | Verb::Drop => {
                 let (item, channel) = dice.among(&self.items)?;
                 let queue = Key::channel(channel.queue(), None).expect("a name");
@@ -212,6 +212,22 @@ impl Book {
             parts.push(Part { key, mode });
         }
         Parts::new(parts).expect("a claim")
+    }
+
+    /// Some pushes replace the item that a worker has.
+    fn push(&self, dice: &mut Dice) -> Operation {
+        let held = self.grants.iter().map(Grant::key);
+        let held = Vec::from_iter(held.filter(|key| !key.queue().is_empty()));
+        let taken = dice.among(&held).filter(|_| dice.one_in(4));
+        Operation::Push {
+            channel: taken.cloned().unwrap_or_else(|| channel(dice)),
+            data: Bytes::from(format!("{} {}", self.sent, dice.one_of(["a", "b", "c"]))),
+            replace: taken.is_some() || dice.one_in(4),
+            delay_ms: dice.one_of([0, 0, 0, 0, 300, 2000]),
+            priority: dice.one_of([0, 0, 1, 9]),
+            attempts: dice.one_of([0, 1, 2, 3]),
+            retries_last: dice.one_in(3),
+        }
     }
 
     /// A command of the client that waits, or of its server.
@@ -304,7 +320,7 @@ fn of_operator(verb: Verb, dice: &mut Dice, machine: &Machine) -> Operation {
             name: name.to_owned(),
         },
         Verb::Taint => Operation::Write(Write {
-            taints: Some(taints(dice.one_in(3))),
+            taints: Some(taints(dice.one_in(4))),
             ..Write::on(channel(dice))
         }),
         Verb::Resize => Operation::Resize {
@@ -312,7 +328,7 @@ fn of_operator(verb: Verb, dice: &mut Dice, machine: &Machine) -> Operation {
             capacity: dice.one_of([1, 2, 3]),
         },
         _ => {
-            let closes = machine.shared().access(ZONE) == Access::Open && dice.one_in(8);
+            let closes = machine.shared().access(ZONE) == Access::Open && dice.one_in(10);
             let closed = dice.one_of([Access::Draining, Access::Frozen]);
             Operation::Configure(Configure {
                 expect: machine.shared().mark().change,
@@ -323,18 +339,6 @@ fn of_operator(verb: Verb, dice: &mut Dice, machine: &Machine) -> Operation {
                 },
             })
         }
-    }
-}
-
-fn push(dice: &mut Dice, number: u64) -> Operation {
-    Operation::Push {
-        channel: channel(dice),
-        data: Bytes::from(format!("{number} {}", dice.one_of(["a", "b", "c"]))),
-        replace: dice.one_in(3),
-        delay_ms: dice.one_of([0, 0, 0, 0, 300, 2000]),
-        priority: dice.one_of([0, 0, 1, 9]),
-        attempts: dice.one_of([0, 1, 2, 3]),
-        retries_last: dice.one_in(3),
     }
 }
 

@@ -63,15 +63,15 @@ pub(super) enum Verb {
 const WEIGHTS: [(usize, Verb); 25] = [
     (4, Verb::Lock),
     (22, Verb::Limited),
-    (22, Verb::Take),
+    (24, Verb::Take),
     (3, Verb::Again),
-    (14, Verb::Confirm),
+    (18, Verb::Confirm),
     (3, Verb::Left),
     (2, Verb::Cancel),
     (10, Verb::Release),
     (2, Verb::Renew),
     (4, Verb::Force),
-    (7, Verb::Done),
+    (10, Verb::Done),
     (7, Verb::Fail),
     (3, Verb::Convert),
     (2, Verb::Transfer),
@@ -79,13 +79,13 @@ const WEIGHTS: [(usize, Verb); 25] = [
     (1, Verb::Close),
     (1, Verb::Kill),
     (12, Verb::SetLimit),
-    (4, Verb::RemoveLimit),
+    (6, Verb::RemoveLimit),
     (22, Verb::Push),
     (3, Verb::Retry),
     (3, Verb::Drop),
     (4, Verb::Taint),
     (1, Verb::Resize),
-    (2, Verb::Access),
+    (3, Verb::Access),
 ];
 
 /// Longer than a failed item is kept.
@@ -98,7 +98,7 @@ pub(super) fn steps(count: core::ops::Range<usize>) -> impl Strategy<Value = Vec
     // Steps of 100 ms let ends coincide.
     let gap_ms = prop_oneof![
         240 => Just(0),
-        100 => (1u64..8).prop_map(|tenths| 100 * tenths),
+        100 => (1u64..6).prop_map(|tenths| 100 * tenths),
         12 => (1u64..7).prop_map(|seconds| 1000 * seconds),
         2 => Just(40_000),
         1 => Just(EIGHT_DAYS_MS),
