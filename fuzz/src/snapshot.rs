@@ -66,7 +66,11 @@ fn content(bytes: &[u8]) {
 }
 
 fn goes_on(machine: &mut Machine) {
-    assert_eq!(machine.audit_restored(), Ok(()), "what is believed is sound");
+    assert_eq!(
+        machine.audit_restored(),
+        Ok(()),
+        "what is believed is sound"
+    );
     for hours in [0, 1, 30] {
         let stamp = machine.stamp().plus(Duration::from_secs(3600 * hours));
         let entry = Entry::new(EntryKind::Batch, stamp, &[]);

@@ -77,7 +77,7 @@ const WEIGHTS: [(usize, Verb); 25] = [
     (2, Verb::Transfer),
     (4, Verb::Open),
     (1, Verb::Close),
-    (1, Verb::Kill),
+    (2, Verb::Kill),
     (12, Verb::SetLimit),
     (6, Verb::RemoveLimit),
     (22, Verb::Push),
@@ -101,7 +101,7 @@ pub(super) fn steps(count: core::ops::Range<usize>) -> impl Strategy<Value = Vec
         100 => (1u64..6).prop_map(|tenths| 100 * tenths),
         12 => (1u64..7).prop_map(|seconds| 1000 * seconds),
         2 => Just(40_000),
-        1 => Just(EIGHT_DAYS_MS),
+        3 => Just(EIGHT_DAYS_MS),
     ];
     let flags = (proptest::bool::weighted(0.08), any::<bool>());
     let step = (flags, gap_ms, vec(ask, 1..4));

@@ -77,15 +77,12 @@ impl Ledger {
     /// The situations in which claims wait.
     fn reasons_to_wait(&self, ready: &[ItemView]) -> Vec<&'static str> {
         let mut cases = Vec::new();
+        let is_over = |need: &Need| self.used(|it| it.resource == need.resource) > need.max;
         for claim in self.waiting.iter().filter(|claim| claim.is_present()) {
             let lacks = self.lacks(claim);
             let has_moved = lacks.iter().all(|it| !claim.lacked.contains(it));
             if has_moved && !lacks.is_empty() && !claim.lacked.is_empty() {
                 cases.push("a claim waits for another lock than at first");
-            }
-            let is_over = |need: &Need| self.used(|it| it.resource == need.resource) > need.max;
-            if self.needs(claim, None).iter().any(is_over) {
-                cases.push("a maximum is below its use");
             }
             let Wish::Item(worker) = &claim.wish else {
                 continue;
@@ -100,6 +97,9 @@ impl Ledger {
                     cases.push("a channel is stopped by a lock delay");
                 } else if self.needs(claim, Some(channel)).iter().any(is_full) {
                     cases.push("a channel is stopped by a limit");
+                }
+                if self.needs(claim, Some(channel)).iter().any(is_over) {
+                    cases.push("a maximum is below its use");
                 }
             }
         }
