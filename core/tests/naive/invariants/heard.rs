@@ -149,22 +149,7 @@ impl Ledger {
                 hard: false,
                 ..
             } => self.hear_revoked(step, command, *fence, *remaining_ms),
-            Answer::Released { .. }
-            | Answer::Renewed { .. }
-            | Answer::KeptAlive { .. }
-            | Answer::Offered { .. }
-            | Answer::Cancelled { .. }
-            | Answer::Resized { .. }
-            | Answer::Forced { .. }
-            | Answer::Killed { .. }
-            | Answer::LimitSet { .. }
-            | Answer::LimitRemoved { .. }
-            | Answer::Pushed { .. }
-            | Answer::Completed { .. }
-            | Answer::AttemptFailed { .. }
-            | Answer::ItemRetried { .. }
-            | Answer::ItemDropped { .. }
-            | Answer::Refused(_) => Ok(()),
+            _ => Ok(()),
         }
     }
 

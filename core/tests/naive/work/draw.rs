@@ -122,16 +122,21 @@ impl Dice {
         Self(ask.choice)
     }
 
-    /// One of these, if there are any.
-    pub(super) fn among<T: Clone>(&mut self, all: &[T]) -> Option<T> {
-        let count = all.len() as u64;
-        let nth = self.0.checked_rem(count)?;
-        self.0 /= count;
-        Some(all[nth as usize].clone())
+    /// A number below `count`, if there is one.
+    fn below(&mut self, count: usize) -> Option<usize> {
+        let nth = self.0.checked_rem(count as u64)?;
+        self.0 /= count as u64;
+        Some(nth as usize)
     }
 
-    pub(super) fn one_of<T: Clone, const N: usize>(&mut self, all: [T; N]) -> T {
-        self.among(&all).expect("a choice")
+    /// One of these, if there are any.
+    pub(super) fn among<T: Clone>(&mut self, all: &[T]) -> Option<T> {
+        self.below(all.len()).map(|nth| all[nth].clone())
+    }
+
+    pub(super) fn one_of<T, const N: usize>(&mut self, all: [T; N]) -> T {
+        let chosen = self.below(N).and_then(|nth| all.into_iter().nth(nth));
+        chosen.expect("a choice")
     }
 
     /// True in one of `count` cases.
