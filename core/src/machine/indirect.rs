@@ -300,12 +300,15 @@ impl Machine {
         (at, asked): (Ref<Ticket>, &Parts),
         events: &mut Vec<Event>,
     ) {
-        if !self.has_room_for(at, false) {
+        // Each command may serve one claim, but not each may search a whole queue.
+        let may_search = !asked.is_for_item() || self.budget.may_pass_channels();
+        if !self.has_room_for(at, false) || !may_search {
             return self.defer(queue);
         }
         let (zone, mut passed) = (self.tickets.at(at).zone, 0);
         let resolved = self.resolve_ticket((self.tickets.at(at), asked), &mut passed);
         self.spend(passed / PASSED_FOR_A_KEY);
+        self.budget.spend_channels(passed);
         let parts = match resolved {
             Ok(Resolved::Free(parts)) => parts,
             Ok(Resolved::Blocked(part)) => return self.wait_only_for(at, &[part]),
@@ -354,9 +357,10 @@ impl Machine {
         self.tickets.change(at, |ticket| ticket.entries = next);
     }
 
-    /// Takes an indirect claim out of the queues of the locks that it was offered. It waits for its
-    /// own pairs, where it holds back no other claim. The caller must then call [`Self::wake`].
-    pub(super) fn forget_offered_locks(&mut self, at: Ref<Ticket>) {
+    /// Takes an indirect claim without an offer out of its queues. It waits for its own pairs, where it
+    /// holds back no other claim, until its locks are found again. The caller must then call
+    /// [`Self::wake`].
+    pub(super) fn wait_for_own_pairs(&mut self, at: Ref<Ticket>) {
         let ticket = self.tickets.at(at);
         if let Some(own) = ticket.asked().and_then(Parts::indirect).cloned() {
             let zone = ticket.zone;

@@ -7,6 +7,8 @@ use crate::machine::limit::{Group, LimitFull, LimitView};
 use alloc::format;
 use alloc::string::{String, ToString};
 
+mod overrides;
+
 pub(super) fn pairs(text: &str) -> Key {
     Key::from_pair_list(text).unwrap()
 }
