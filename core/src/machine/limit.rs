@@ -47,10 +47,6 @@ impl Limit {
         self.name.split_once('/').map(|(limit, _)| limit)
     }
 
-    pub(super) fn is_override_of(&self, limit: &Self) -> bool {
-        self.zone == limit.zone && self.overrides() == Some(&limit.name)
-    }
-
     /// The key by which lists select and sort the limit: its group and its name.
     pub(crate) fn list_key(&self) -> Key {
         Key::counter(&self.name, self.group.raw())

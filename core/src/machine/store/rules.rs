@@ -15,6 +15,7 @@ use crate::machine::limit::Limit;
 use crate::machine::named::NamedTable;
 use crate::machine::table::Ref;
 use crate::pairs::RawPair;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
@@ -27,6 +28,8 @@ pub(in crate::machine) struct Rules {
     by_path: Index<Limit>,
     /// The hashes of the nodes with further steps, each with the number of limits below it.
     inner: HashTable<(u64, u32)>,
+    /// The slots of the overrides of each limit that has some, by the slot of the limit.
+    overrides: BTreeMap<u32, BTreeSet<u32>>,
     counts: PerZone,
 }
 
@@ -81,17 +84,17 @@ impl Rules {
         self.inner.find(hash, |(node, _)| *node == hash).is_some()
     }
 
-    /// Whether a limit has overrides, unless hashes collide.
-    fn may_have_overrides(&self, limit: &Limit) -> bool {
-        let mut root = Vec::new();
-        begin(&mut root, Some(&limit.name));
-        self.is_inner(self.hasher().hash(limit.zone, &root))
+    /// Whether a limit has overrides.
+    pub(crate) fn has_overrides(&self, limit: &Limit) -> bool {
+        let at = self.table.named(limit.zone, &limit.name);
+        at.is_some_and(|at| self.overrides.contains_key(&at.raw()))
     }
 
-    /// Whether a limit has overrides. The table is only searched if it very likely has.
-    pub(crate) fn has_overrides(&self, limit: &Limit) -> bool {
-        let mut all = self.table.iter();
-        self.may_have_overrides(limit) && all.any(|(_, other)| other.is_override_of(limit))
+    /// The slot of the limit that an override belongs to.
+    fn slot_of_overridden(&self, limit: &Limit) -> Option<u32> {
+        self.table
+            .named(limit.zone, limit.overrides()?)
+            .map(Ref::raw)
     }
 
     fn at_node(&self, hash: u64, of: (ZoneId, Option<&str>, &[u8])) -> Option<&Limit> {
@@ -192,6 +195,9 @@ impl Rules {
     }
 
     fn enlist(&mut self, at: Ref<Limit>) {
+        if let Some(limit) = self.slot_of_overridden(self.table.at(at)) {
+            self.overrides.entry(limit).or_default().insert(at.raw());
+        }
         let (table, hasher) = (&self.table, self.table.hasher());
         let (before, own) = nodes(hasher, table.at(at));
         self.by_path
@@ -205,21 +211,22 @@ impl Rules {
 
     /// Removes an override, or a limit with its overrides. Returns the number of those.
     pub(crate) fn remove(&mut self, at: Ref<Limit>) -> usize {
-        let limit = self.take(at);
-        if !self.may_have_overrides(&limit) {
-            return 0;
-        }
-        let all = self
-            .table
-            .iter()
-            .filter(|(_, it)| it.is_override_of(&limit));
-        let overrides: Vec<Ref<Limit>> = all.map(|(at, _)| at).collect();
-        overrides.iter().for_each(|at| drop(self.take(*at)));
+        let overrides = self.overrides.remove(&at.raw()).unwrap_or_default();
+        let all = overrides.iter().filter_map(|slot| Ref::from_raw(*slot));
+        all.chain([at]).for_each(|at| self.take(at));
         overrides.len()
     }
 
-    fn take(&mut self, at: Ref<Limit>) -> Limit {
+    fn take(&mut self, at: Ref<Limit>) {
         let limit = self.table.remove(at);
+        if let Some(slot) = self.slot_of_overridden(&limit)
+            && let Some(others) = self.overrides.get_mut(&slot)
+        {
+            others.remove(&at.raw());
+            if others.is_empty() {
+                self.overrides.remove(&slot);
+            }
+        }
         let (before, own) = nodes(self.hasher(), &limit);
         self.by_path.remove(own, at);
         for hash in before {
@@ -233,7 +240,6 @@ impl Rules {
             }
         }
         self.counts.subtract(limit.zone, 1);
-        limit
     }
 
     /// Builds the indexes, after a snapshot was read.
@@ -263,6 +269,9 @@ impl Rules {
         };
         let are_found = all().all(is_found) && self.by_path.len() == self.table.len();
         must(are_found, "a limit is found by its group")?;
+        let listed: usize = self.overrides.values().map(BTreeSet::len).sum();
+        let are_listed = listed == all().filter_map(Limit::overrides).count();
+        must(are_listed, "a limit knows its overrides")?;
         let steps: usize = all().map(|limit| limit.group.raw().count()).sum();
         let counted: u32 = self.inner.iter().map(|(_, count)| count).sum();
         let are_counted = usize::try_from(counted) == Ok(steps);

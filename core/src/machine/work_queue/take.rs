@@ -8,6 +8,7 @@ use crate::machine::key::{
 use crate::machine::parts::Parts;
 use crate::machine::selector::Selector;
 use crate::machine::tags::Tags;
+use crate::pairs::RawPair;
 use alloc::string::ToString;
 
 /// The order in which a worker gets the ready channels of a queue.
@@ -99,9 +100,8 @@ impl Take {
 
     /// Checks the key that a worker claims.
     pub(in crate::machine) fn check(key: &Key) -> Result<(), &'static str> {
-        let queue = key.without(TAKE_NAME);
-        let queue = queue.and_then(|rest| rest.without(SELECTOR_NAME));
-        if queue.is_none_or(|queue| queue.without(QUEUE_NAME).is_some()) {
+        let names = [QUEUE_NAME, SELECTOR_NAME, TAKE_NAME].map(str::as_bytes);
+        if !RawPair::all(key.as_bytes()).all(|pair| names.contains(&pair.name)) {
             return Err(
                 "a claim for an item has the pairs _queue, _take and _selector, and no others",
             );

@@ -161,6 +161,7 @@ impl Machine {
         let is_taken = |lock| self.queues.is_taken(lock);
         if !first.is_some_and(|at| is_waiting(self.items.at(at)))
             || self.locks.get(zone, channel).is_some_and(is_taken)
+            || !self.has_permits_for(zone, channel)
         {
             return Vec::new();
         }
@@ -169,6 +170,18 @@ impl Machine {
             zone,
             workers.filter(|(_, take)| self.accepts(zone, take, channel)),
         )
+    }
+
+    /// Whether all limits of a channel have room. If not, a search for it would be in vain, and the
+    /// workers are marked when a permit comes back.
+    fn has_permits_for(&self, zone: ZoneId, channel: &[u8]) -> bool {
+        let has_room = |counter: &Part| {
+            let lock = self.locks.named(zone, counter.key.as_bytes());
+            let taken = lock.map_or(0, |lock| self.locks.permits_taken(lock));
+            taken < counter.mode.numbers().2.into()
+        };
+        let counters = self.counters(zone, channel, 1);
+        counters.is_ok_and(|counters| counters.iter().all(has_room))
     }
 
     /// The locks of these workers, ordered by the arrival of the first worker of each.

@@ -3,24 +3,40 @@
 use super::*;
 use crate::limits::DEADLOCK_SEARCHES_MAX;
 
-#[test]
-fn pushes_of_one_entry_do_not_each_search_all_channels_that_a_limit_stops() {
+/// A queue in which a search passes as many stopped channels as an entry may, and two workers.
+fn world() -> (World, [TicketId; 2]) {
     let mut world = World::with_limits(Limits {
         deadlock_visits: 1,
         ..Limits::default()
     });
     world.limit("closed", "name", 0);
-    world.limit("closed/open", r#"name="open""#, 1);
-    let item = |name: &str| (Client::None, push(name, "", How::default()));
+    world.limit("closed/a", r#"name="a""#, 1);
+    world.limit("closed/b", r#"name="b""#, 1);
     let stopped = (0..DEADLOCK_SEARCHES_MAX).map(|nth| item(&nth.to_string()));
     world.batch(&stopped.collect::<Vec<_>>());
-    let (ticket, _) = world.queued(Client::None, wait(""));
+    let workers = [(); 2].map(|()| world.queued(Client::None, wait("")).0);
+    (world, workers)
+}
 
+fn item(name: &str) -> (Client, Operation) {
+    (Client::None, push(name, "", How::default()))
+}
+
+#[test]
+fn pushes_of_one_entry_do_not_each_search_all_channels_that_a_limit_stops() {
+    let (mut world, [first, second]) = world();
     // The first search uses up the entry's budget. A new claim may still wait.
     let newcomer = (Client::None, acquire("a", Exclusive, LEASE, 1000));
-    let events = world.batch(&[item("stopped"), item("open"), newcomer]);
-    assert_eq!(offers(&events), []);
+    let events = world.batch(&[item("a"), item("b"), newcomer]);
+    assert_eq!(offers(&events), [first]);
     assert_eq!(world.inspect("a").holders.len(), 1);
     assert_eq!(world.machine.next_deadline(), Some(world.machine.stamp()));
-    assert_eq!(offers(&world.pass(0)), [ticket]);
+    assert_eq!(offers(&world.pass(0)), [second]);
+}
+
+#[test]
+fn a_push_to_a_channel_that_a_limit_stops_causes_no_search() {
+    let (mut world, [first, _]) = world();
+    let events = world.batch(&[item("stopped"), item("a")]);
+    assert_eq!(offers(&events), [first]);
 }
