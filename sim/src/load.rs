@@ -14,6 +14,7 @@ mod op;
 mod renew;
 mod take;
 mod watch;
+mod work;
 mod write;
 
 use crate::Nanos;
@@ -98,6 +99,9 @@ pub struct LoadKnobs {
     pub delay_ppm: u64,
     /// How often a client reads.
     pub read_ppm: u64,
+    /// How often a client decides to do something with limits or work queues.
+    #[serde(default)]
+    pub work_ppm: u64,
 }
 
 /// How a client names its requests.
@@ -239,6 +243,8 @@ pub struct Client {
     life: u64,
     /// When the client starts again after a crash.
     dead_until: Nanos,
+    /// When the client asks for an item again, at the end of a run.
+    polls_at: Nanos,
     kind: Kind,
     knobs: Rc<LoadKnobs>,
     keys: Rc<[Key]>,
@@ -308,6 +314,7 @@ impl Client {
             principal: Principal::Local,
             life: 0,
             dead_until: 0,
+            polls_at: 0,
             kind,
             knobs,
             keys,
@@ -361,6 +368,11 @@ impl Client {
     /// Whether the client holds nothing and waits for nothing.
     pub fn is_idle(&self) -> bool {
         self.ops.is_empty() && self.held.iter().all(|held| held.forgotten)
+    }
+
+    /// Whether the client has asked to close its session.
+    fn is_closing(&self) -> bool {
+        self.session.as_ref().is_some_and(|session| session.closing)
     }
 
     fn local(&mut self, now: Nanos) -> u64 {

@@ -1,11 +1,13 @@
 //! The plan of a run, which a seed draws: the servers, the faults and their strength, and the load.
 
+mod elections;
 mod lists;
 mod members;
 mod snapshots;
 mod swarm;
 mod tiny;
 mod users;
+mod work;
 
 use crate::Nanos;
 use crate::load::LoadKnobs;
@@ -85,6 +87,8 @@ pub enum Scenario {
     Castaway,
     /// Clients are users whose rights an operator changes, while servers die and are cut off.
     Rights,
+    /// Clients also use limits and work queues, under the faults of the swarm or of another scenario.
+    Work,
 }
 
 impl Scenario {
@@ -116,6 +120,7 @@ impl Scenario {
         ("old-disks", Self::OldDisks),
         ("castaway", Self::Castaway),
         ("rights", Self::Rights),
+        ("work", Self::Work),
     ];
 
     /// The scenario with this name.
@@ -328,6 +333,7 @@ impl Plan {
         let mut plan = Self::calm(&mut rand);
         match scenario {
             Scenario::Calm => {}
+            Scenario::Work => return Self::work(seed),
             Scenario::Lite => plan.lite(&mut rand),
             Scenario::Swarm => {
                 plan.swarm(&mut rand);
@@ -432,6 +438,7 @@ impl Plan {
                 convert_ppm: 20_000,
                 delay_ppm: 100_000,
                 read_ppm: 150_000,
+                work_ppm: 0,
             },
             host: HostKnobs {
                 sync_min: 20_000,
@@ -511,26 +518,6 @@ impl Plan {
         }
     }
 
-    fn echoes(&mut self) {
-        self.servers = 5;
-        self.trouble(
-            200 * MS,
-            &[
-                (Fault::IsolateLeader, 3),
-                (Fault::CutSome, 1),
-                (Fault::Mend, 5),
-            ],
-        );
-        self.net.replay_ppm = 900_000;
-        self.net.drop_ppm = 150_000;
-        self.host.sync_mean = 25 * MS;
-        self.net.reorder_ppm = 500_000;
-        self.net.heavy_tail_ppm = 30_000;
-        self.net.delay_mean = 3 * MS;
-        self.load.clients = 12;
-        self.load.think = 20 * MS;
-    }
-
     /// There are no other faults, so that the bound of each pattern can be kept.
     fn stable_graphs(&mut self, rand: &mut Rand) {
         self.graphs = true;
@@ -562,39 +549,5 @@ impl Plan {
             }
         };
         self.host.slow_disks = (0..self.servers).map(|_| disk()).collect();
-    }
-
-    fn sleepers(&mut self) {
-        let troubles = [
-            (Fault::PauseLeader, 6),
-            (Fault::CutOneWay, 1),
-            (Fault::Mend, 1),
-        ];
-        self.trouble(600 * MS, &troubles);
-        self.net.beat_drop_ppm = 500_000;
-        self.net.delay_mean = 500_000;
-        self.host.sync_mean = 100_000;
-        self.load.clients = 14;
-        self.load.keys = 2;
-        self.load.think = 10 * MS;
-        self.load.read_ppm = 700_000;
-        self.load.patience = 200 * MS;
-        self.load.wait_ppm = 100_000;
-        self.load.hold = 20 * MS;
-    }
-
-    fn duels(&mut self, rand: &mut Rand) {
-        let troubles = [
-            (Fault::IsolateLeader, 4),
-            (Fault::CutOneWay, 4),
-            (Fault::Mend, 4),
-            (Fault::Crash, 3),
-            (Fault::PowerCut, 1),
-        ];
-        self.trouble(rand.log_uniform(80 * MS, 400 * MS), &troubles);
-        self.nemesis.down_mean = 60 * MS;
-        self.nemesis.stall_mean = 200 * MS;
-        self.host.sync_mean = 8 * MS;
-        self.host.shuffle = true;
     }
 }

@@ -55,6 +55,7 @@ const SIMPLER: &[Simpler] = &[
     |plan| plan.load.convert_ppm = 0,
     |plan| plan.load.delay_ppm = 0,
     |plan| plan.load.many_ppm = 0,
+    |plan| plan.load.work_ppm = 0,
     |plan| plan.load.forget_ppm = 0,
     |plan| plan.load.keys = 1,
     |plan| plan.host.limits = TinyLimits::default(),

@@ -35,7 +35,14 @@ fn the_same_seed_in_two_processes_has_the_same_trace_hash() {
 
 #[test]
 fn fixed_seeds_break_no_law() {
-    for scenario in ["calm", "lite", "swarm", "power-cuts", "stale-leader"] {
+    for scenario in [
+        "calm",
+        "lite",
+        "swarm",
+        "power-cuts",
+        "stale-leader",
+        "work",
+    ] {
         let (code, json) = run(&[
             "--from",
             "1",

@@ -127,15 +127,19 @@ fn seconds(text: &str) -> Result<Duration, String> {
     number(text.strip_suffix('s').unwrap_or(text)).map(Duration::from_secs)
 }
 
+/// In a hunt one seed in so many runs a second time, in the scenario `work`. A turn of its own would
+/// give the seeds other scenarios, and the fixed seeds of `.ci/run` would miss rare marks.
+const WORK_EVERY: u64 = 32;
+
 /// The scenario of the `index`-th seed of a hunt: every other seed runs the swarm, the rest take
 /// turns.
 fn scenario_of(index: u64) -> Scenario {
-    let mut others = Scenario::ALL
+    let others = Scenario::ALL
         .iter()
         .map(|(_, scenario)| *scenario)
-        .filter(|scenario| *scenario != Scenario::Swarm);
-    let turn = (index / 2) as usize % (Scenario::ALL.len() - 1);
-    let other = others.nth(turn).unwrap_or(Scenario::Swarm);
+        .filter(|scenario| !matches!(scenario, Scenario::Swarm | Scenario::Work));
+    let other = others.cycle().nth((index / 2) as usize);
+    let other = other.unwrap_or(Scenario::Swarm);
     if index.is_multiple_of(2) {
         Scenario::Swarm
     } else {
@@ -210,10 +214,13 @@ fn hunt(options: &Options, totals: &mut Totals, commit: &str, began: Instant) {
         }
         let seed = hash64_after(base, &index.to_le_bytes());
         let scenario = options.scenario.unwrap_or_else(|| scenario_of(index));
-        if let Some(failure) = totals.run(scenario, seed, Print::No) {
-            tell(failure, commit);
-            if !options.keep_going {
-                break;
+        let has_work = options.scenario.is_none() && (index + 1).is_multiple_of(WORK_EVERY);
+        for scenario in std::iter::once(scenario).chain(has_work.then_some(Scenario::Work)) {
+            if let Some(failure) = totals.run(scenario, seed, Print::No) {
+                tell(failure, commit);
+                if !options.keep_going {
+                    return;
+                }
             }
         }
     }

@@ -7,6 +7,7 @@
 //! ended with the first command that could end it.
 
 use super::Violations;
+use super::items::is_channel_for;
 use super::locks::compatible;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -107,7 +108,10 @@ impl Grants {
                     });
                 }
             }
-            Operation::Release { fence, .. } | Operation::Transfer { fence, .. } => {
+            Operation::Release { fence, .. }
+            | Operation::Transfer { fence, .. }
+            | Operation::Complete { fence, .. }
+            | Operation::FailAttempt { fence, .. } => {
                 self.ends.entry(*fence).or_insert(slot);
             }
             Operation::Force(force) => {
@@ -214,7 +218,8 @@ impl Grants {
         let count = if any.is_some() { 1 } else { parts.count() };
         let is_session_right =
             claim.acquire.life != Life::Session || grant.session == claim.session;
-        grant.parts.count() == count && grant.parts.iter().all(asked) && is_session_right
+        let are_named = grant.parts.count() == count && grant.parts.iter().all(asked);
+        (are_named || is_channel_for(parts, &grant.parts)) && is_session_right
     }
 
     /// Checks that fences rise in the order of the log.

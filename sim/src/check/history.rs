@@ -8,18 +8,22 @@ mod commands;
 mod convert;
 mod entries;
 mod foretold;
+mod operated;
 mod owners;
 mod past;
 mod refusals;
 mod taken;
 mod told;
+mod work;
 mod written;
 
 use super::Violations;
 use super::belief::Beliefs;
 use super::callers::Callers;
 use super::grants::Grants;
+use super::items::Items;
 use super::lateness::Lateness;
+use super::limits::Permits;
 use super::locks::Locks;
 use super::once::Once;
 use super::order::Order;
@@ -76,6 +80,11 @@ pub struct History {
     /// The grants and their holders.
     pub locks: Locks,
     grants: Grants,
+    permits: Permits,
+    /// The items of work queues.
+    pub items: Items,
+    /// Whether a command has used limits or work queues.
+    has_work: bool,
     /// The static grants of which no client has heard.
     pub static_grants: StaticGrants,
     /// The requests, and what servers promised about them.
@@ -120,6 +129,9 @@ impl History {
             taken: taken::Taken::default(),
             locks: Locks::default(),
             grants: Grants::default(),
+            permits: Permits::default(),
+            items: Items::default(),
+            has_work: false,
             static_grants: StaticGrants::default(),
             callers: Callers::default(),
             reads: Reads::default(),
@@ -207,6 +219,7 @@ impl History {
         }
         let commands = decode(entry, errors);
         self.grants.on_entry(slot, entry.stamp(), commands.values());
+        self.has_work |= commands.values().any(work::is_work);
         self.rights.on_entry(self.stamp, &commands, errors);
         self.rights.on_applied(self.stamp, self.machine.shared());
         // Forgetting an answer also uses up room in an entry, without an event. Each new key is one more answer to remember.
@@ -225,11 +238,14 @@ impl History {
         for event in &events {
             spent += self.room_of(event);
             self.is_begun_in_the_open(event, &commands, errors, marks);
+            self.note_work(event, marks);
             self.on_event(slot, event, &commands, beliefs, errors, marks);
         }
         self.note_static(&commands, &events, marks);
-        let room = self.limits.expiry_batch.saturating_sub(spent);
+        let room = self.room_after(spent);
         self.locks.on_applied(self.stamp, room, errors);
+        let entry = (&events[..], self.stamp);
+        self.permits.on_applied(entry, &self.locks, errors, marks);
         self.lateness.on_applied(errors);
         for (zone, key) in self.locks.take_touched() {
             self.reads.on_touched(slot, zone, &key, &self.locks);
@@ -409,37 +425,8 @@ impl History {
                 | Answer::SessionClosed { .. },
                 _,
             ) => {}
+            _ if self.on_worked(case, beliefs, errors, marks) => {}
             _ => self.on_operated(case, errors, marks),
-        }
-    }
-
-    /// An operator changed a lock or session, or a client wrote metadata on a lock.
-    fn on_operated(&mut self, case: &Case<'_>, errors: &mut Violations, marks: &mut Marks) {
-        let command = case.command;
-        match (case.answer, &command.operation) {
-            (Answer::Written { version }, Operation::Write(write)) => {
-                marks.hit(Mark::Written);
-                self.on_written(command, write, *version, errors);
-            }
-            (Answer::Passed { gate }, Operation::Pass { key, fence }) => {
-                self.on_passed((command.zone, key), *fence, *gate, errors);
-            }
-            (Answer::Resized { capacity }, Operation::Resize { key, .. }) => {
-                marks.hit(Mark::Resized);
-                self.locks.on_resized(command.zone, key, *capacity);
-            }
-            (Answer::Forced { fence, hard, .. }, Operation::Force(force)) => {
-                marks.sometimes(*hard, Mark::Forced);
-                self.on_forced(command.zone, force, (*fence, *hard), errors);
-            }
-            (Answer::Killed { session, .. }, Operation::Kill(kill)) => {
-                marks.hit(Mark::Killed);
-                self.on_kill_answered(kill, *session, errors);
-            }
-            (answer, asked) => errors.broken(
-                "an answer is one to what was asked",
-                format!("{asked:?}: {answer:?}"),
-            ),
         }
     }
 

@@ -65,7 +65,12 @@ impl Order {
         errors: &mut Violations,
     ) -> bool {
         let turn = QueueKey::of(acquire, came, ticket);
-        self.line_up((zone, &acquire.parts), turn, acquire.any.is_some(), errors)
+        let passes = self.line_up((zone, &acquire.parts), turn, acquire.any.is_some(), errors);
+        if acquire.parts.indirect().is_some() {
+            // The log does not tell in which queue it waits. It must still pass no other claim.
+            self.leave_lines(ticket);
+        }
+        passes
     }
 
     /// A ticket was issued for a conversion to a stronger mode.

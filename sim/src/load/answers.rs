@@ -44,7 +44,7 @@ impl Client {
                 answer,
                 token,
                 slot,
-                unheard: _,
+                ..
             } => {
                 self.note_order(attempt.op, *slot, scene);
                 self.decided(attempt.op, answer, (*token, *slot), scene);
@@ -76,6 +76,9 @@ impl Client {
             | Reply::Sessions { .. }
             | Reply::SessionContents { .. }
             | Reply::Waiting { .. }
+            | Reply::Limits { .. }
+            | Reply::Items { .. }
+            | Reply::Queues { .. }
             | Reply::Servers { .. }
             | Reply::Me { .. } => {
                 self.finish(attempt.op, scene);
@@ -234,7 +237,7 @@ impl Client {
             Answer::SessionClosed { session } => self.session_closed(*session, scene),
             Answer::Configured { mark } => self.config_seen = self.config_seen.max(mark.change),
             Answer::Refused(refusal) => self.refused(&op, refusal, scene),
-            _ => {}
+            _ => self.worked(&op, answer, scene),
         }
     }
 
@@ -278,6 +281,13 @@ impl Client {
                     }
                     None => self.note_call(&proof.key, op, told(), scene),
                 }
+            }
+            (
+                Answer::Completed { .. } | Answer::AttemptFailed { .. },
+                Ask::Complete { proof } | Ask::FailAttempt { proof },
+            ) => {
+                let (fence, already) = (proof.fence, false);
+                self.note_call(&proof.key, op, Told::Released { fence, already }, scene);
             }
             (_, _) => {}
         }

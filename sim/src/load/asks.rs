@@ -12,7 +12,7 @@ use tenure_core::ids::{Fence, Slot, Tag, TraceId};
 use tenure_core::limits::GRACE_MS_MIN;
 use tenure_core::machine::command::Client as Named;
 use tenure_core::machine::command::{Acquire, Configure, Life, Mode};
-use tenure_core::machine::key::Key;
+use tenure_core::machine::key::{Key, KeyKind};
 use tenure_core::machine::parts::{Part, Parts};
 use tenure_core::node::input::{Admin, Ask, Proof, Query, Request, Token, Verify};
 
@@ -35,6 +35,7 @@ impl Client {
     pub(super) fn decide(&mut self, scene: &mut Scene<'_>) {
         if scene.draining {
             self.wind_up(scene);
+            self.empty_queues(scene);
             let at = scene.now + self.rand.exponential(self.knobs.think);
             scene.acts.push(Act::Wake {
                 at,
@@ -63,7 +64,9 @@ impl Client {
             self.open(scene);
             return;
         }
-        if self.rand.chance(self.knobs.read_ppm) {
+        if self.rand.chance(self.knobs.work_ppm) {
+            self.work(scene);
+        } else if self.rand.chance(self.knobs.read_ppm) {
             self.look(scene);
         } else if self.rand.chance(self.knobs.forge_ppm) {
             self.forge(scene);
@@ -76,7 +79,7 @@ impl Client {
         } else if self.knobs.modes_ppm > 0 && self.rand.chance(15_000) {
             self.resize(scene);
         } else if !self.enters_again(scene) {
-            self.claim(scene);
+            self.claim(Self::any_parts, scene);
         }
     }
 
@@ -143,7 +146,7 @@ impl Client {
         self.start(Doing::Configure, name, ask, scene);
     }
 
-    fn any_key(&mut self) -> Key {
+    pub(super) fn any_key(&mut self) -> Key {
         let index = self.rand.index(self.keys.len());
         self.keys[index].clone()
     }
@@ -246,22 +249,24 @@ impl Client {
         });
     }
 
-    fn claim(&mut self, scene: &mut Scene<'_>) {
+    /// Claims the locks that `choose` draws, unless the client has enough claims.
+    pub(super) fn claim(&mut self, choose: fn(&mut Self) -> Option<Parts>, scene: &mut Scene<'_>) {
         let wants = |op: &Op| matches!(op.doing, Doing::Acquire(_));
-        let closing = self.session.as_ref().is_some_and(|session| session.closing);
-        if closing || self.ops.values().filter(|op| wants(op)).count() >= CLAIMS_MAX {
+        if self.is_closing() || self.ops.values().filter(|op| wants(op)).count() >= CLAIMS_MAX {
             return;
         }
-        let Some(parts) = self.any_parts() else {
+        let Some(parts) = choose(self) else {
             return;
         };
+        // The static grant of a client that crashed would fill a limit for ever.
+        let is_direct = parts.indirect().is_none();
         let (low, high) = self.knobs.ttl_ms;
         let lease = Life::Lease {
             ttl_ms: self.rand.log_uniform(low, high),
         };
         let life = match self.kind {
             Kind::Session if self.rand.chance(700_000) => Life::Session,
-            Kind::Keyed if self.rand.chance(150_000) => self.for_long(lease),
+            Kind::Keyed if is_direct && self.rand.chance(150_000) => self.for_long(lease),
             Kind::Session | Kind::Keyed | Kind::Anonymous => lease,
         };
         let by_permits = parts
@@ -269,6 +274,7 @@ impl Client {
             .any(|part| matches!(part.mode, Mode::Permits { .. }));
         let reentrant = self.knobs.reenter_ppm > 0
             && life == Life::Session
+            && is_direct
             && !by_permits
             && self.rand.chance(500_000);
         self.ask_for((parts, life, reentrant), scene);
@@ -280,7 +286,7 @@ impl Client {
 
     pub(super) fn ask_for(&mut self, claim: (Parts, Life, bool), scene: &mut Scene<'_>) {
         let (parts, life, reentrant) = claim;
-        let waits = self.rand.chance(self.knobs.wait_ppm);
+        let waits = !scene.draining && self.rand.chance(self.knobs.wait_ppm);
         let any = self.any_of(&parts, reentrant);
         let acquire = Acquire {
             parts,
@@ -454,7 +460,10 @@ impl Client {
             calls.on_release(self.index, &part.key, scene.now, fence);
         }
         let name = self.name();
-        let (doing, ask) = self.giving((fence, &parts), proof, all);
+        let (doing, ask) = match proof.key.kind() {
+            KeyKind::Channel => (Doing::Release { fence }, self.reporting(proof, draining)),
+            _ => self.giving((fence, &parts), proof, all),
+        };
         self.start(doing, name, ask, scene);
     }
 

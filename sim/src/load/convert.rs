@@ -10,6 +10,7 @@ use crate::scenario::MS;
 use tenure_core::ids::Fence;
 use tenure_core::machine::answer::{Answer, Grant, Refusal};
 use tenure_core::machine::command::{Life, Mode};
+use tenure_core::machine::key::KeyKind;
 use tenure_core::machine::parts::{Part, Parts};
 use tenure_core::node::input::{Ask, Convert, Token};
 
@@ -45,11 +46,12 @@ impl Change {
     }
 }
 
-/// Whether a grant may be converted: it is not re-entrant, and ends with its lease or session, so
-/// that no grant is left if the result stays unknown.
+/// Whether a grant may be converted: it is for plain locks, not re-entrant, and ends with its lease
+/// or session, so that no grant is left if the result stays unknown.
 fn is_convertible(held: &Held) -> bool {
     let ends = matches!(held.life, Life::Lease { .. } | Life::Session);
-    ends && held.entries == 0 && !held.releasing && !held.forgotten
+    let is_plain = held.parts.iter().all(|it| it.key.kind() == KeyKind::Plain);
+    ends && is_plain && held.entries == 0 && !held.releasing && !held.forgotten
 }
 
 impl Client {
@@ -58,7 +60,7 @@ impl Client {
         if !self.converter.chance(self.knobs.convert_ppm) {
             return false;
         }
-        let closing = self.session.as_ref().is_some_and(|session| session.closing);
+        let closing = self.is_closing();
         if !closing && self.keeps(scene) {
             return true;
         }

@@ -5,6 +5,7 @@ use super::{Client, Scene};
 use tenure_core::ids::Fence;
 use tenure_core::machine::answer::Grant;
 use tenure_core::machine::command::{Acquire, Life, Mode};
+use tenure_core::machine::key::KeyKind;
 use tenure_core::machine::parts::{Part, Parts};
 use tenure_core::node::input::Token;
 
@@ -97,7 +98,11 @@ impl Client {
     ) {
         let fence = grant.fence;
         let Some(held) = self.held.iter_mut().find(|held| held.fence == fence) else {
-            return self.hold(grant, token, first_sent, scene);
+            self.hold(grant, token, first_sent, scene);
+            if scene.draining && grant.key().kind() == KeyKind::Channel {
+                self.let_go(fence, scene); // other items wait
+            }
+            return;
         };
         if held.entries > 0 {
             held.entries += 1;

@@ -39,6 +39,10 @@ fn operation(ask: &Ask) -> Option<Operation> {
             parts: convert.parts,
             wait_ms: convert.wait_ms,
         }),
+        Ask::Complete { proof } => Operation::Complete {
+            key: proof.key,
+            fence: proof.fence,
+        },
         Ask::Cancel { ticket } => Operation::Cancel { ticket },
         Ask::CloseSession { session } => Operation::CloseSession { session },
         Ask::Force(force) => Operation::Force(force),

@@ -41,7 +41,9 @@ impl Client {
         self.attempts.values().filter_map(move |attempt| {
             let op = self.ops.get(&attempt.op).filter(waits)?;
             match &op.doing {
-                Doing::Acquire(acquire) if acquire.any.is_none() => {
+                Doing::Acquire(acquire)
+                    if acquire.any.is_none() && acquire.parts.indirect().is_none() =>
+                {
                     Some((&acquire.parts.first().key, op.queued))
                 }
                 _ => None,

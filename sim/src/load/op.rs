@@ -28,7 +28,7 @@ pub(super) enum Doing {
     },
     Convert(Box<Change>),
     Cancel,
-    /// A change of a lock's data or capacity.
+    /// A change of a lock's data or capacity, of a limit, or of a queue's items.
     Write,
     Inspect,
     Verify {

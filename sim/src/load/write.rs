@@ -93,7 +93,8 @@ impl Client {
     pub(super) fn any_of(&self, parts: &Parts, reentrant: bool) -> Option<u8> {
         let by_permits = |mode| matches!(mode, Mode::Permits { .. });
         let is_plain = !reentrant && !parts.iter().any(|part| by_permits(part.mode));
-        let is_content = self.index % 3 == 1 && is_plain && parts.count() > 1;
+        let has_choice = parts.count() > 1 && parts.indirect().is_none();
+        let is_content = self.index % 3 == 1 && is_plain && has_choice;
         is_content.then_some((self.acked % 4) as u8)
     }
 

@@ -49,6 +49,8 @@ pub struct TinyLimits {
     pub history: Option<usize>,
     /// The clients of one server that watch locks.
     pub watches: Option<usize>,
+    /// The items of one work queue.
+    pub queue_items: Option<usize>,
 }
 
 impl TinyLimits {
@@ -91,6 +93,7 @@ impl TinyLimits {
             deadlock_visits: some(1, 8),
             history: some(1, 256),
             watches: some(1, 8),
+            queue_items: None,
         }
     }
 }
@@ -133,6 +136,7 @@ impl HostKnobs {
             entries: tiny.entries.unwrap_or(machine.entries),
             deadlock_visits: tiny.deadlock_visits.unwrap_or(machine.deadlock_visits),
             history: tiny.history.unwrap_or(machine.history),
+            queue_items: tiny.queue_items.unwrap_or(machine.queue_items),
             ..machine
         };
         let bounds = limits.bounds;

@@ -22,6 +22,8 @@ impl World {
             self.judge_static_grants();
             self.judge_removed();
             self.judge_zone();
+            let (history, errors) = (&self.checkers.history, &mut self.checkers.errors);
+            history.judge_work(errors, &mut self.marks);
         }
     }
 
@@ -114,10 +116,11 @@ impl World {
     }
 
     /// What is chosen until now must reach all healthy members, and the servers that are no members
-    /// must learn that.
+    /// must learn that. Ready channels must get workers.
     pub(super) fn settle(&mut self) {
         self.settled = self.checkers.votes.contiguous();
         self.checkers.advance(&mut self.marks);
+        self.checkers.history.expect_workers();
         let shared = self.checkers.history.shared();
         let known = shared.members().iter().chain(shared.leaving());
         let known: Vec<usize> = known.map(|member| index_of(member.node)).collect();

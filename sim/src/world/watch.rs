@@ -145,13 +145,19 @@ impl Checkers {
             }
             Output::Reply {
                 tag,
-                reply: Reply::Decided { answer, slot, .. },
+                reply: Reply::Decided {
+                    answer, item, slot, ..
+                },
             } => {
                 if !matches!(answer, Answer::Queued { .. } | Answer::Offered { .. }) {
                     self.history.callers.on_answered(*tag);
                 }
                 let who = (node_id(index), boot);
                 self.history.on_reply(who, *slot, answer, &mut self.errors);
+                if let Answer::Granted(grant) = answer {
+                    let items = &mut self.history.items;
+                    items.on_told((*slot, grant), item.as_deref(), &mut self.errors);
+                }
             }
             Output::Reply {
                 tag,

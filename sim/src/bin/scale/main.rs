@@ -1,4 +1,4 @@
-//! Measures the lock machine with many locks: `cargo scale [--json | --sizes]`.
+//! Measures the lock machine with many locks: `cargo scale [--json | --sizes | --work]`.
 //!
 //! Everything goes through entries, as in a server: the figures include decoding, answers and the
 //! rolling digest. Memory is what the allocator gave out, without its own overhead.
@@ -7,6 +7,7 @@
 mod bars;
 mod install;
 mod sizes;
+mod work;
 
 use bytes::Bytes;
 use cap::Cap;
@@ -149,15 +150,21 @@ impl Log {
 
     /// Microseconds of one acquire and one release among `others` held locks, in entries of 64.
     fn cycle_us(&mut self, others: u64) -> f64 {
+        self.cycle_of(|number| acquire(others + number % others, LEASE))
+    }
+
+    /// Microseconds of one of these claims and its release, in entries of 64.
+    fn cycle_of(&mut self, claim: impl Fn(u64) -> Operation) -> f64 {
         let mut spent = Duration::ZERO;
-        let mut number = others;
+        let mut number = 0;
         for _ in 0..CYCLES / BATCH as u64 {
             for _ in 0..BATCH {
                 number += 7919;
-                self.push(Client::None, acquire(others + number % others, LEASE));
+                self.push(Client::None, claim(number));
             }
             spent += self.flush();
             let granted: Vec<(Key, Fence)> = self.events.iter().filter_map(granted).collect();
+            assert_eq!(granted.len(), BATCH, "each claim is granted");
             for (key, fence) in granted {
                 self.push(
                     Client::None,
@@ -193,15 +200,14 @@ fn granted(event: &Event) -> Option<(Key, Fence)> {
 
 /// A claim with 20 bytes of path and 12 of holder.
 fn acquire(number: u64, life: Life) -> Operation {
+    let key = Key::from_path(&format!("jobs/nightly/{number:07}")).expect("a path");
+    claim(Parts::one(key, Mode::Exclusive), life)
+}
+
+fn claim(parts: Parts, life: Life) -> Operation {
     Operation::Acquire(Acquire {
         holder: Bytes::from_static(b"web@host-123"),
-        ..Acquire::of(
-            Parts::one(
-                Key::from_path(&format!("jobs/nightly/{number:07}")).expect("a path"),
-                Mode::Exclusive,
-            ),
-            life,
-        )
+        ..Acquire::of(parts, life)
     })
 }
 
@@ -362,8 +368,11 @@ fn main() {
     if words == ["--sizes"] {
         return sizes::run();
     }
+    if words == ["--work"] {
+        return work::run();
+    }
     if words.iter().any(|word| word != "--json") {
-        eprintln!("usage: cargo scale [--json | --sizes]");
+        eprintln!("usage: cargo scale [--json | --sizes | --work]");
         std::process::exit(2);
     }
     let (leased, mut log) = filled(LOCKS, LEASE);

@@ -1,6 +1,7 @@
 //! What claims ask for, and what they get.
 
 use super::Claim;
+use crate::check::items::is_channel_for;
 use crate::marks::{Mark, Marks};
 use tenure_core::machine::answer::Grant;
 use tenure_core::machine::command::{Acquire, Life, Mode, Operation};
@@ -30,6 +31,9 @@ pub(super) const fn lives_for(grant: &Grant) -> Option<u64> {
 /// Whether a claim got what it waited for. The capacity of permits may have changed meanwhile.
 pub(super) fn is_asked_for(claim: &Claim, granted: &Parts) -> bool {
     let asked = &claim.parts;
+    if asked.is_for_item() {
+        return is_channel_for(asked, granted);
+    }
     let is_any =
         matches!(&claim.command.operation, Operation::Acquire(acquire) if acquire.any.is_some());
     if is_any {

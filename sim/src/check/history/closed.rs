@@ -36,7 +36,9 @@ impl Closed {
     fn refuses(&self, command: &Command) -> bool {
         let access = self.access(command.zone);
         match command.operation {
-            Operation::Acquire(_) | Operation::OpenSession { .. } => access != Access::Open,
+            Operation::Acquire(_) | Operation::OpenSession { .. } | Operation::Push { .. } => {
+                access != Access::Open
+            }
             Operation::Convert(_) | Operation::Transfer { .. } => access == Access::Frozen,
             _ => false,
         }

@@ -7,6 +7,7 @@ use crate::marks::{Mark, Marks};
 use tenure_core::config::{Access, Change, ChangeConflict};
 use tenure_core::ids::ChangeId;
 use tenure_core::limits::DEDUPE_MAX;
+use tenure_core::machine::Limits;
 use tenure_core::machine::answer::{Answer, Refusal, Table};
 use tenure_core::machine::command::{Acquire, Command, Configure, Convert, Operation};
 
@@ -29,14 +30,7 @@ impl History {
                 }
             }
             Refusal::WaitTimeout { .. } => marks.hit(Mark::WaitTimeout),
-            Refusal::Quota { what } => {
-                marks.hit(Mark::QuotaRefused);
-                marks.sometimes(*what == Table::Entries, Mark::EntriesFull);
-                let stands = !self.once.is_refused_first(command) || self.is_full(command, *what);
-                errors.check(stands, "no refusal without its reason", || {
-                    format!("{what} are not full")
-                });
-            }
+            Refusal::Quota { what } => self.note_full(command, *what, errors, marks),
             Refusal::RequestIdReused | Refusal::Invalid { .. } | Refusal::UserFull(_) => {
                 errors.broken("no refusal without its reason", format!("{refusal:?}"));
             }
@@ -82,12 +76,36 @@ impl History {
             Refusal::IdentifierInUse => marks.hit(Mark::IdentifierInUse),
             Refusal::Forgotten => marks.hit(Mark::Forgotten),
             Refusal::Outdated => marks.hit(Mark::CameTooLate),
+            Refusal::Limited { .. }
+            | Refusal::NoSuchLimit
+            | Refusal::GroupInUse { .. }
+            | Refusal::OtherGroup
+            | Refusal::NoItem
+            | Refusal::NoSuchItem
+            | Refusal::ItemTaken => self.on_work_refused(command, refusal, errors, marks),
             Refusal::Cancelled
             | Refusal::SessionGone
             | Refusal::SessionKilled
             | Refusal::ConfigMoved { .. }
             | Refusal::ConfigUnfit { .. } => {}
         }
+    }
+
+    /// A command was refused because a table is full.
+    fn note_full(
+        &mut self,
+        command: &Command,
+        what: Table,
+        errors: &mut Violations,
+        marks: &mut Marks,
+    ) {
+        marks.hit(Mark::QuotaRefused);
+        marks.sometimes(what == Table::Entries, Mark::EntriesFull);
+        marks.sometimes(what == Table::QueueItems, Mark::QueueFull);
+        let stands = !self.once.is_refused_first(command) || self.is_full(command, what);
+        errors.check(stands, "no refusal without its reason", || {
+            format!("{what} are not full")
+        });
     }
 
     /// Checks that a lock of the command has this capacity.
@@ -104,8 +122,8 @@ impl History {
         });
     }
 
-    /// Whether a table is full, by the checkers' own counts. They do not count remembered answers:
-    /// with a tiny limit, a refusal for too many of them is believed.
+    /// Whether a table is full, by the checkers' own counts. They count neither remembered answers nor
+    /// the counters of limits: if their table is tiny, a refusal for too many of them is believed.
     fn is_full(&self, command: &Command, table: Table) -> bool {
         let (limits, waiting) = (&self.limits, self.order.waiting());
         let more = match &command.operation {
@@ -113,6 +131,8 @@ impl History {
             _ => 1,
         };
         match table {
+            Table::Locks if self.has_work => limits.locks < Limits::default().locks,
+            Table::Tickets if self.has_work => limits.tickets < Limits::default().tickets,
             Table::Locks => {
                 let held = self.locks.standing() + self.locks.unsaid();
                 held + waiting + more > limits.locks
@@ -120,7 +140,19 @@ impl History {
             Table::Tickets => waiting + more > limits.tickets,
             Table::Sessions => self.locks.sessions() >= limits.sessions,
             Table::Answers => limits.answers < DEDUPE_MAX,
-            Table::Zones | Table::Cards => false,
+            Table::QueueItems => match &command.operation {
+                Operation::Push { channel, .. } => {
+                    self.items.most_in(channel.queue()) >= limits.queue_items
+                }
+                _ => false,
+            },
+            Table::Zones
+            | Table::Cards
+            | Table::Rules
+            | Table::Applying
+            | Table::QueueBytes
+            | Table::ItemBytes
+            | Table::Selectors => false,
             Table::Taken => match &command.operation {
                 Operation::Force(force) => {
                     let taken = self.locks.taken_beside(command.zone, force.fence);

@@ -5,7 +5,7 @@ use super::History;
 use crate::clock::DRIFT_PPM_MAX;
 use tenure_core::config::{self, ConfigRelation};
 use tenure_core::ids::{Boot, NodeId, Slot};
-use tenure_core::machine::answer::{Answer, Event};
+use tenure_core::machine::answer::{Answer, Event, Refusal};
 use tenure_core::machine::{Form, Machine};
 use tenure_core::time::ClusterTime;
 
@@ -74,6 +74,8 @@ impl History {
             | Event::Revoked { .. }
             | Event::SessionKilled { .. } => false,
         });
+        let is_over = *answer == Answer::Refused(Refusal::Over);
+        let said = said || is_over && self.has_ended_attempt(&applied.events);
         errors.check(said, "what is acknowledged is in the log", || {
             format!(
                 "server {node} answered {answer:?}; slot {slot} did {:?}",
