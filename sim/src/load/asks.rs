@@ -482,6 +482,7 @@ impl Client {
             client,
             trace: TraceId::default(),
             from: None,
+            claimant: None,
             ask,
         };
         let op = Op {

@@ -1,0 +1,177 @@
+//! The choice of a channel for a worker, and workers that wait.
+
+use super::*;
+
+#[test]
+fn workers_choose_the_order_among_channels() {
+    let drained = |order| {
+        let mut world = World::new();
+        world.push_all(&["a1", "a2", "a3", "b1", "b2", "b3"]);
+        world.push(
+            "c",
+            "c1",
+            How {
+                priority: 5,
+                ..How::default()
+            },
+        );
+        world.drain(order)
+    };
+    assert_eq!(drained(ChannelOrder::Oldest).concat(), "a1a2a3b1b2b3c1");
+    assert_eq!(drained(ChannelOrder::Priority).concat(), "c1a1a2a3b1b2b3");
+    let rounds: String = drained(ChannelOrder::RoundRobin)
+        .iter()
+        .map(|it| &it[1..])
+        .collect();
+    assert_eq!(rounds, "1112233");
+}
+
+#[test]
+fn the_random_order_favours_no_channel() {
+    let mut world = World::new();
+    world.push_all(&["a", "b", "c"]);
+    let mut taken = String::new();
+    for _ in 0..300 {
+        let random = Operation::Acquire(worker("", ChannelOrder::Random, 0));
+        let grant = world.granted(Client::None, random);
+        taken += &world.data_of(&grant);
+        world.ask(Client::None, give_back(&grant));
+    }
+    for name in ['a', 'b', 'c'] {
+        assert!((70..130).contains(&taken.matches(name).count()), "{taken}");
+    }
+}
+
+#[test]
+fn the_first_waiting_worker_that_accepts_a_channel_gets_it() {
+    let mut world = World::new();
+    let selectors = [r#"name="z""#, r#"name>="a""#, "", ""];
+    let tickets = selectors.map(|selector| world.queued(Client::None, wait(selector)).0);
+    world.restart();
+    let (_, events) = world.told(Client::None, push("a", "a1", How::default()));
+    assert_eq!(offers(&events), [tickets[1]]);
+    world.push_all(&["a2"]);
+    let grant = world.confirmed(tickets[1]);
+    assert_eq!(
+        offers(&world.told(Client::None, done(&grant)).1),
+        [tickets[2]]
+    );
+    world.push(
+        "b",
+        "b1",
+        How {
+            delay_ms: 10,
+            ..How::default()
+        },
+    );
+    assert_eq!(offers(&world.pass(10)), [tickets[3]]);
+    let view = world
+        .machine
+        .work_queues(ClusterTime::ZERO)
+        .next()
+        .unwrap()
+        .1;
+    assert_eq!((view.depth, view.workers), (2, 1));
+}
+
+#[test]
+fn an_item_that_was_offered_to_an_absent_worker_goes_to_the_next_one() {
+    let mut world = World::new();
+    let (absent, _) = world.queued(key(1), wait(""));
+    world.node = 2;
+    let (next, _) = world.queued(key(2), wait(""));
+    let (answer, events) = world.told(Client::None, push("a", "a1", How::default()));
+    assert_eq!(offers(&events), [absent]);
+    let Answer::Pushed { item, .. } = answer else {
+        panic!("{answer:?}");
+    };
+    let drop = Operation::DropItem {
+        queue: queue(),
+        item,
+    };
+    assert_eq!(world.refusal_of(drop.clone()), Refusal::ItemTaken);
+    world.restart();
+    assert_eq!(offers(&world.pass(OFFER_MS)), [next]);
+    let grant = world.confirmed(next);
+    assert_eq!(
+        world
+            .machine
+            .item_taken(ZoneId::new(0), grant.fence)
+            .unwrap()
+            .attempts,
+        1
+    );
+    assert_eq!(world.refusal_of(drop), Refusal::ItemTaken);
+    world.node = 1;
+    assert!(matches!(world.ask(key(1), wait("")), Answer::Queued { .. }));
+}
+
+#[test]
+fn a_wait_without_an_item_says_so() {
+    let mut world = World::new();
+    let (ticket, _) = world.queued(Client::None, wait(""));
+    let refused = Answer::Refused(Refusal::NoItem);
+    assert_eq!(ends(&world.pass(3_600_000)), [(ticket, refused)]);
+    assert!(world.machine.workers.is_empty());
+}
+
+#[test]
+fn a_tainted_channel_waits_for_a_worker_that_tolerates_it_or_for_the_end_of_the_taint() {
+    let mut world = World::new();
+    let taints = Tags::from_text("{gpu=1u8}").unwrap();
+    let taint = |name, taints: &Tags| {
+        let taints = Some(taints.clone());
+        Operation::Write(Write {
+            taints,
+            ..Write::on(channel(name))
+        })
+    };
+    for name in ["a", "b"] {
+        world.ask(Client::None, taint(name, &taints));
+    }
+    let (plain, _) = world.queued(Client::None, wait(""));
+    let tolerant = Acquire {
+        tolerates: taints,
+        ..worker("", ChannelOrder::Oldest, 9000)
+    };
+    let (tolerant, _) = world.queued(Client::None, Operation::Acquire(tolerant));
+    world.restart();
+    let (_, events) = world.told(Client::None, push("a", "a1", How::default()));
+    assert_eq!(offers(&events), [tolerant]);
+    world.push_all(&["b1"]);
+    assert_eq!(
+        offers(&world.told(Client::None, taint("b", &Tags::NONE)).1),
+        [plain]
+    );
+}
+
+#[test]
+fn limits_hold_for_the_items_of_a_queue() {
+    let mut world = World::new();
+    world.limit("pool", r#"_queue="q""#, 2);
+    world.limit("not-b", r#"name="b""#, 0);
+    world.push_all(&["a", "b", "c", "d"]);
+    let (first, _) = (world.take("a"), world.take("c"));
+    let [next, last] = [(); 2].map(|()| world.queued(Client::None, wait("")).0);
+    assert_eq!(offers(&world.told(Client::None, done(&first)).1), [next]);
+    let grant = world.confirmed(next);
+    assert_eq!(world.data_of(&grant), "d");
+    world.limit("not-b", r#"name="b""#, 1);
+    let (_, events) = world.told(Client::None, set("pool/b", r#"name="b""#, Some(1)));
+    assert_eq!(offers(&events), [last]);
+}
+
+#[test]
+fn a_permit_that_another_claim_gives_back_wakes_a_worker() {
+    let mut world = World::new();
+    world.limit("per-name", "name", 1);
+    let key = pairs(r#"name="a""#).limited(1).unwrap();
+    let job = Operation::Acquire(Acquire::of(Parts::one(key, Shared), LEASE));
+    let job = world.granted(Client::None, job);
+    world.push_all(&["a1"]);
+    let (ticket, _) = world.queued(Client::None, wait(""));
+    assert_eq!(
+        offers(&world.told(Client::None, give_back(&job)).1),
+        [ticket]
+    );
+}
