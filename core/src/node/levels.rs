@@ -1,6 +1,7 @@
 //! Raises the level of the machine once all servers of the cluster support it.
 
 use super::Node;
+use super::output::Failure;
 use crate::ids::{Slot, TraceId};
 use crate::machine::codec;
 use crate::machine::level::{Level, Notice};
@@ -11,7 +12,23 @@ use core::time::Duration;
 /// How long this server waits for its notice to appear in the log before it repeats it.
 const SAID_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
+/// Why a command is refused before its level.
+const TOO_OLD: &str = "some servers run a version without this feature: upgrade them first";
+
 impl Node {
+    /// Refuses a command that needs a higher level than the cluster has. A server does not know that
+    /// level before its first entry, or while it applies its log again, so the client may retry.
+    pub(super) fn check_level(&self, needed: Level) -> Result<(), Failure> {
+        let applied = self.machine.applied();
+        if self.machine.level() >= needed {
+            Ok(())
+        } else if applied == Slot::default() || applied < self.readiness.begun_at() {
+            Err(Failure::NoQuorum)
+        } else {
+            Err(Failure::Invalid(TOO_OLD))
+        }
+    }
+
     /// The notice that this server has to send, if any. Each server reports the level that it
     /// supports. The leader then announces the level that all use from now on.
     fn notice(&self) -> Option<Notice> {

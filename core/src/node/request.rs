@@ -20,8 +20,6 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
-/// Why a command is refused before its level.
-const TOO_OLD: &str = "some servers run a version without this feature: upgrade them first";
 const NOT_EXPLAINED: &str = "only a request that changes something can be explained";
 
 impl Node {
@@ -187,9 +185,7 @@ impl Node {
             Ask::Me => return Ok(Handling::Say(self.whoami(who))),
             Ask::Elsewhere { ask, .. } => return self.plan_elsewhere(who, ask.inner()),
         });
-        if self.machine.level() < operation.since() {
-            return Err(Failure::Invalid(TOO_OLD).into());
-        }
+        self.check_level(operation.since())?;
         Ok(Handling::Propose(operation))
     }
 

@@ -27,6 +27,7 @@ mod digests;
 mod elections;
 mod laws;
 mod leader_transfer;
+mod levels;
 mod members;
 mod notes;
 mod reads;
