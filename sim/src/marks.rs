@@ -237,7 +237,7 @@ marks! {
     ItemDropped = Case "item_dropped_by_an_operator",
     ItemTaken = Case "refused_since_a_worker_has_the_item",
     QueueFull = Case "refused_since_the_queue_is_full",
-    WorkOfferLapsed = Case "offer_of_permits_or_an_item_lapsed",
+    WorkPassedOver = Case "claim_for_limits_or_an_item_passed_over",
     AllItemsDone = Case "all_items_done_at_the_end",
     ReadAnswered = Case "read_answered",
     ReadOfHeld = Case "read_saw_a_holder",

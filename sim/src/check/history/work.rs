@@ -137,8 +137,7 @@ impl History {
             Event::PassedOver { ticket } => {
                 let claim = self.tickets.get(ticket);
                 let is_work = claim.is_some_and(|claim| is_work(&claim.command));
-                let was_offered = is_work && self.order.is_served(*ticket);
-                marks.sometimes(was_offered, Mark::WorkOfferLapsed);
+                marks.sometimes(is_work, Mark::WorkPassedOver);
             }
             Event::Lost { keys, .. } => {
                 let had_item = keys.iter().any(|key| key.kind() == KeyKind::Channel);
