@@ -3,7 +3,7 @@
 use crate::exit::Exit;
 use crate::way;
 use clap::{Args, Subcommand, ValueEnum};
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 use std::time::Duration;
 use tenure_client::{Key, Order, Selector, Tags};
@@ -11,15 +11,19 @@ use words::{condition, grace, wait, zone};
 
 pub(crate) use claim::{ADVANCED, ClaimArgs, GrantProofArgs, Share};
 pub(crate) use hint::hinted;
+pub(crate) use pairs::{group, pairs, selector, short_name};
 pub(crate) use serve::Serve;
 pub(crate) use words::{
     duration, endpoint, http, name, number, part, path, prefix, session, tags, token, ttl,
 };
+pub(crate) use work::WorkArgs;
 
 mod claim;
 mod hint;
+mod pairs;
 mod serve;
 mod words;
+mod work;
 
 /// The native endpoints of the servers that `tenure serve --dev` starts.
 pub(crate) const DEFAULT_ENDPOINTS: &str = "127.0.0.1:7601,127.0.0.1:7611,127.0.0.1:7621";
@@ -86,12 +90,19 @@ pub(crate) struct LockArgs {
     /// Free the lock this soon after this process dies or loses all connections, even if the ttl is longer; at least 2s.
     #[arg(long, value_name = "TIME", value_parser = grace, conflicts_with = "expires", help_heading = ADVANCED)]
     pub(crate) grace: Option<Duration>,
-    /// Kill the command if it still runs this long after SIGTERM, SIGINT, SIGHUP or SIGQUIT. Default: never.
-    #[arg(long, value_name = "TIME", value_parser = duration)]
-    pub(crate) stop_timeout: Option<Duration>,
     /// Keep processes that the command leaves running, such as a daemon, without the lock. By default they are stopped.
     #[arg(long)]
     pub(crate) leave_running: bool,
+    #[command(flatten)]
+    pub(crate) run: RunArgs,
+}
+
+/// The command that `lock` or `work` runs, and how.
+#[derive(Debug, Args)]
+pub(crate) struct RunArgs {
+    /// Kill the command if it still runs this long after SIGTERM, SIGINT, SIGHUP or SIGQUIT. Default: never.
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    pub(crate) stop_timeout: Option<Duration>,
     /// Print only errors.
     #[arg(long, short)]
     pub(crate) quiet: bool,
@@ -103,6 +114,13 @@ pub(crate) struct LockArgs {
     /// Command and its arguments.
     #[arg(last = true, required = true, value_name = "CMD")]
     pub(crate) command: Vec<OsString>,
+}
+
+impl RunArgs {
+    /// The first word of the command.
+    pub(crate) fn program(&self) -> &OsStr {
+        self.command.first().map_or(OsStr::new(""), |word| word)
+    }
 }
 
 /// The arguments of `acquire`.

@@ -2,12 +2,13 @@
 //! name, not by a flag.
 
 use crate::args::{
-    AcquireArgs, ConfigVerb, Explain, LockArgs, Ls, MemberVerb, ReleaseArgs, Serve, Show, ZoneSet,
+    AcquireArgs, ConfigVerb, Explain, LockArgs, Ls, MemberVerb, ReleaseArgs, Serve, Show, WorkArgs,
+    ZoneSet,
 };
 use crate::exit::Exit;
 use crate::{
-    bench, change, config, doctor, force, history, lists, lock, login, manual, member, serve,
-    token_key, top, user, verbs, verify, write,
+    bench, change, config, doctor, force, history, items, limit, lists, lock, login, manual,
+    member, push, serve, token_key, top, user, verbs, verify, write,
 };
 use clap::{Parser, Subcommand};
 use std::process::ExitCode;
@@ -30,6 +31,7 @@ const DESCRIBED: [&str; 8] = [
     after_help = "\
 More commands, each with its own --help:
   Locks      renew resize cancel explain write observe queue history watch
+  Work       limit push work items
   Storage    verify gate
   Operators  revoke force-unlock kill sessions member user config zone
   Shell      login logout completion man"
@@ -81,6 +83,15 @@ Example:  T=$(tenure acquire deploy); …; tenure release deploy --token \"$T\""
     Top(top::Top),
     /// Check the servers or a configuration file, and suggest fixes
     Doctor(doctor::Doctor),
+    /// Manage limits: how many claims may hold at once for each combination of values.
+    #[command(subcommand)]
+    Limit(limit::LimitVerb),
+    /// Add an item to a work queue.
+    Push(push::PushArgs),
+    /// Run a command for one item of a work queue after another.
+    Work(WorkArgs),
+    /// List work queues or their items; retry or drop an item.
+    Items(items::ItemsArgs),
     /// List client sessions and their locks.
     Sessions(lists::Sessions),
     /// List waiting clients, the longest wait first.
@@ -125,6 +136,10 @@ pub(crate) fn run(verb: CliCommand) -> Result<ExitCode, Exit> {
         CliCommand::Bench(bench) => bench::run(&bench)?,
         CliCommand::TokenKey(words) => wait(token_key::token_key(&words))?,
         CliCommand::Lock(words) => return wait(lock::run(&words)).map(ExitCode::from),
+        CliCommand::Work(words) => return wait(lock::work(&words)).map(ExitCode::from),
+        CliCommand::Limit(words) => wait(limit::limit(&words))?,
+        CliCommand::Push(words) => wait(push::push(&words))?,
+        CliCommand::Items(words) => wait(items::items(&words))?,
         CliCommand::Acquire(words) => wait(verbs::acquire(&words))?,
         CliCommand::Explain(words) => wait(verbs::explain(&words))?,
         CliCommand::Release(words) => wait(verbs::release(&words))?,

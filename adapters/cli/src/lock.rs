@@ -1,4 +1,5 @@
-//! `tenure lock NAME -- CMD`: runs a command under a lock.
+//! `tenure lock NAME -- CMD`: runs a command under a lock. `tenure work` does so for one item
+//! after another: see [`mod@work`].
 //!
 //! Four processes take part. All but the command run this binary:
 //!
@@ -11,7 +12,7 @@
 //! All of them start at once, while the lock is requested. The command waits until the wrapper lets
 //! it begin. If any of them is killed, the others notice it and the command ends.
 
-use crate::args::LockArgs;
+use crate::args::{LockArgs, WorkArgs};
 use crate::exit::Exit;
 use clap::{Args as _, FromArgMatches as _};
 use rustix::process::Signal;
@@ -21,7 +22,9 @@ mod children;
 mod command;
 mod family;
 mod keeper;
+mod messages;
 mod witness;
+mod work;
 mod wrapper;
 
 /// The signals that the command gets exactly once if the wrapper gets them. SIGCONT is passed on
@@ -49,9 +52,17 @@ pub(crate) fn words(mut words: impl Iterator<Item = OsString>) -> Option<LockArg
 
 /// Runs the command under the lock. Returns the exit status.
 pub(crate) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
-    match lock.attached {
+    match lock.run.attached {
         true => keeper::run(lock).await,
-        false => wrapper::run(lock).await,
+        false => wrapper::Wrapper::start(&lock.run)?.run().await.code(),
+    }
+}
+
+/// Runs the command for the items of a work queue. Returns the exit status.
+pub(crate) async fn work(work: &WorkArgs) -> Result<u8, Exit> {
+    match work.run.attached {
+        true => work::keep(work).await,
+        false => work::wrap(work).await,
     }
 }
 

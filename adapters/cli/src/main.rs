@@ -20,13 +20,17 @@ mod exit;
 mod force;
 mod history;
 mod holder;
+mod items;
+mod limit;
 mod lists;
 mod lock;
 mod log;
 mod login;
 mod manual;
 mod member;
+mod pages;
 mod print;
+mod push;
 mod reach;
 mod serve;
 mod several;
@@ -52,7 +56,7 @@ fn main() -> ExitCode {
         return ended.map_or_else(|exit| end(&exit), ExitCode::from);
     }
     if let Some(words) = lock::words(std::env::args_os().skip(1)) {
-        let service = words.service.clone();
+        let service = words.run.service.clone();
         let done = service.begin().and_then(|()| run(CliCommand::Lock(words)));
         return ended(done, Some(service.endpoints()));
     }

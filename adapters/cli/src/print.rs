@@ -108,7 +108,12 @@ pub(crate) fn warn_of_stale() {
 }
 
 /// Prints the forecast for a request. If it would be refused, the command fails as if it had been.
-pub(crate) fn explained(explained: &Explained, output: Output) -> Result<(), Exit> {
+/// `limits` is a further field of the JSON.
+pub(crate) fn explained(
+    explained: &Explained,
+    limits: Option<Value>,
+    output: Output,
+) -> Result<(), Exit> {
     let (would, position, no, by) = match explained {
         Explained::Get(_) => ("get", None, None, &[][..]),
         Explained::Wait { position, by } => ("wait", Some(*position), None, &**by),
@@ -116,14 +121,17 @@ pub(crate) fn explained(explained: &Explained, output: Output) -> Result<(), Exi
         Explained::Fail(no) => ("fail", None, Some(no), &*no.by),
     };
     if output == Output::Json {
-        let holder = |by: &Blocker| json!({ "holder": text(&by.holder), "fence": by.fence.get() });
-        line(json!({
+        let mut json = json!({
             "would": would,
             "position": position,
             "code": no.and_then(|no| codes::by_number(no.code)).map(|code| code.name),
             "detail": no.map(|no| &no.text),
-            "holders": by.iter().map(holder).collect::<Vec<_>>(),
-        }))?;
+            "holders": by.iter().map(holder_json).collect::<Vec<_>>(),
+        });
+        if let Some(limits) = limits {
+            json["limits"] = limits;
+        }
+        line(json)?;
     }
     if let Some(no) = no {
         let why = format!("it would be refused: {}{}", no.text, holders(by));
@@ -152,6 +160,10 @@ pub(crate) fn explained(explained: &Explained, output: Output) -> Result<(), Exi
         line(format!("  held by   {who}   fence {fence}"))?;
     }
     lines((by.len() >= BLOCKERS_SHOWN_MAX).then(|| shown::only_some(by.len())))
+}
+
+pub(crate) fn holder_json(by: &Blocker) -> Value {
+    json!({ "holder": text(&by.holder), "fence": by.fence.get() })
 }
 
 /// Prints a grant that was taken from its holder, or that was revoked and ends after `after_ms`.

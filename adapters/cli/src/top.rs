@@ -1,10 +1,11 @@
-//! `top`: the state of the servers, and the locks for which most clients wait, updated until the
-//! user quits.
+//! `top`: the state of the servers, the deepest work queues, and the locks for which most clients
+//! wait, updated until the user quits.
 
 use crate::args::Service;
 use crate::cluster::ClusterState;
 use crate::exit::{Code, Exit};
 use crate::print::{self, list};
+use crate::verbs::service;
 use crate::web;
 use clap::Args;
 use picture::{ClusterSample, LockRow, Picture};
@@ -12,6 +13,7 @@ use screen::{Screen, UserAction};
 use std::io::{self, IsTerminal as _};
 use std::pin::pin;
 use std::time::Duration;
+use tenure_client::{Client, Paging, QueueView};
 use tenure_core::limits::PAGE_MAX;
 use tenure_rt::signal::StopSignals;
 use tenure_rt::{clock, select};
@@ -46,6 +48,7 @@ pub(crate) async fn top(top: &Top) -> Result<(), Exit> {
     let looker = Looker {
         addresses: web::addresses(&top.service).await?,
         locks: web::in_zone(&top.service, "locks"),
+        client: service(&top.service)?,
     };
     if top.once || !io::stdout().is_terminal() {
         return once(looker).await;
@@ -106,6 +109,7 @@ struct Looker {
     addresses: Vec<String>,
     /// The path of the zone's locks.
     locks: String,
+    client: Client,
 }
 
 impl Looker {
@@ -123,9 +127,24 @@ impl Looker {
         let locks = list(&page["locks"]).iter();
         Ok(ClusterSample {
             locks: locks.map(LockRow::of).collect(),
+            queues: if stale {
+                Vec::new()
+            } else {
+                self.queues().await
+            },
             servers,
             when,
         })
+    }
+
+    /// The work queues, the deepest first. Empty if no server lists them, since servers of an
+    /// earlier version have none.
+    async fn queues(&self) -> Vec<QueueView> {
+        let seen = clock::timeout(PATIENCE, self.client.list_queues(Paging::default())).await;
+        let seen = seen.and_then(Result::ok);
+        let mut queues = seen.map_or_else(Vec::new, |seen| seen.value.rows);
+        queues.sort_by_key(|queue| std::cmp::Reverse(queue.depth));
+        queues
     }
 
     /// Sorts the servers: the leader first, then by what they have applied, and unreachable ones

@@ -6,6 +6,7 @@ use crate::args::{
 use crate::ended;
 use crate::exit::{Code, Exit};
 use crate::holder;
+use crate::limit::ApplyingLimits;
 use crate::print;
 use crate::shown;
 use crate::table::TablePrinter;
@@ -70,8 +71,13 @@ pub(crate) fn claim(client: &Client, claim: &ClaimArgs, holder: String) -> LockR
     let holder = claim.holder.clone().unwrap_or(holder);
     let mode = claim.share.mode().unwrap_or(Mode::Exclusive);
     let mut names = claim.names.iter().cloned();
-    let first = names.next().expect("the parser requires a name");
-    let mut request = client.lock_key(first).mode(mode).holder(&holder);
+    let request = match (names.next(), &claim.limits) {
+        (Some(first), None) => client.lock_key(first),
+        (Some(first), Some(pairs)) => client.lock_key(first).limits(pairs, claim.limit_permits),
+        (None, Some(pairs)) => client.limits(pairs, claim.limit_permits),
+        (None, None) => unreachable!("the parser requires a name or limits"),
+    };
+    let mut request = request.mode(mode).holder(&holder);
     for key in names {
         request = request.and_key(key, mode);
     }
@@ -131,12 +137,21 @@ pub(crate) async fn explain(words: &Explain) -> Result<(), Exit> {
     }
     let client = service(&asked.view.service)?;
     let request = claim(&client, &asked.claim, holder::parent()).wait(asked.wait);
-    print::explained(&request.explain().await?.value, asked.view.output)
+    let explained = request.explain().await?.value;
+    let limits = match &asked.claim.limits {
+        Some(pairs) => Some(ApplyingLimits::of(&client, pairs).await?),
+        None => None,
+    };
+    if let (Some(limits), Output::Table) = (&limits, asked.view.output) {
+        limits.print()?;
+    }
+    let limits = limits.as_ref().map(ApplyingLimits::json);
+    print::explained(&explained, limits, asked.view.output)
 }
 
 /// Prints what a request would result in.
 pub(crate) async fn explained(client: &Client, ask: Ask, output: Output) -> Result<(), Exit> {
-    print::explained(&client.explain(ask).await?.value, output)
+    print::explained(&client.explain(ask).await?.value, None, output)
 }
 
 /// A client, and the proof of a grant for it.

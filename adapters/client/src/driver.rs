@@ -342,9 +342,8 @@ impl Driver {
             } => {
                 drop(place);
                 let gives_back = match &*want {
-                    Want::Ask(Ask::Release { proof, .. } | Ask::Transfer { proof, .. }) => {
-                        Some(proof.fence)
-                    }
+                    Want::Ask(Ask::Transfer { proof, .. }) => Some(proof.fence),
+                    Want::Ask(ask) => ask.gives_back().map(|proof| proof.fence),
                     _ => None,
                 };
                 let waiting = CallWaiter {

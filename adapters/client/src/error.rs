@@ -43,9 +43,9 @@ impl Error {
         self.rejection().is_some_and(|no| no.code == code.number)
     }
 
-    /// Whether another client has the lock, at once or until the wait ended.
+    /// Whether another client has the lock, or a limit has no room, at once or until the wait ended.
     pub fn is_held(&self) -> bool {
-        self.is(codes::HELD) || self.is(codes::WAIT_TIMEOUT)
+        self.is(codes::HELD) || self.is(codes::LIMITED) || self.is(codes::WAIT_TIMEOUT)
     }
 
     /// Whether the request certainly has no effect: it was refused or never sent.

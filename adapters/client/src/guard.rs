@@ -12,7 +12,7 @@ use tenure_core::client::{Loss, News, Want};
 use tenure_core::ids::{Fence, Slot, TicketId, Version};
 use tenure_core::machine::answer::{Answer, Grant};
 use tenure_core::machine::command::{Mode, Write};
-use tenure_core::machine::key::Key;
+use tenure_core::machine::key::{Key, KeyKind};
 use tenure_core::machine::parts::Parts;
 use tenure_core::node::input::{Ask, Proof, Token, Verify};
 use tenure_core::query::{Claim, EventId, Scope, Transition, What};
@@ -231,9 +231,12 @@ impl Guard {
     /// The lock is not held any more, the quota of the zone for written data is used up, or no
     /// server answered.
     pub async fn write(&self, value: impl Into<Bytes> + Send) -> Result<Version, Error> {
+        // The pairs of a claim for limits may precede its locks.
+        let mut keys = self.grant.parts.iter().map(|part| &part.key);
+        let lock = keys.find(|key| key.kind() != KeyKind::Limited);
         let write = Write {
             value: Some(value.into()),
-            ..Write::on(self.grant.key().clone())
+            ..Write::on(lock.unwrap_or(self.grant.key()).clone())
         };
         self.client.write_as(write, Some(self.proof())).await
     }
@@ -249,15 +252,19 @@ impl Guard {
     }
 
     /// Releases one entry of the grant, or `all`.
-    async fn give_back(mut self, all: bool) -> Result<bool, Error> {
+    async fn give_back(self, all: bool) -> Result<bool, Error> {
         let proof = self.proof();
-        let want = Want::Ask(Ask::Release { proof, all });
-        let asked = self.client.ask(want).await?;
-        self.held = false; // before that, dropping the guard releases it
-        match asked.end().await?.decided()? {
+        match self.end_by(Ask::Release { proof, all }).await? {
             Answer::Released { already, .. } => Ok(already),
             _ => Err(Error::Confused),
         }
+    }
+
+    /// Sends a request that gives the grant back.
+    pub(crate) async fn end_by(mut self, ask: Ask) -> Result<Answer, Error> {
+        let asked = self.client.ask(Want::Ask(ask)).await?;
+        self.held = false; // before that, dropping the guard releases it
+        asked.end().await?.decided()
     }
 
     /// Gives the lock to the waiting client with this ticket, ahead of the queue, so that no other

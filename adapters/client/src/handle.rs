@@ -17,7 +17,7 @@ use tenure_core::config::ConfigVersion;
 use tenure_core::ids::{Fence, SessionId, TicketId, Version};
 use tenure_core::machine::answer::{Answer, Grant};
 use tenure_core::machine::command::{Force, Kill, Write};
-use tenure_core::machine::key::Key;
+use tenure_core::machine::key::{Key, KeyError};
 use tenure_core::machine::parts::Parts;
 use tenure_core::node::input::{Ask, Proof};
 use tenure_core::token::{Bound, PrivateKey, PublicKey, SessionText};
@@ -143,13 +143,16 @@ impl Client {
     /// Begins a request for the lock with this path. Set its options, then call
     /// [`LockRequest::acquire`].
     pub fn lock(&self, path: &str) -> LockRequest {
-        let key = Key::from_path(path);
-        LockRequest::new(self.clone(), key, self.shared.has_session)
+        self.request(Key::from_path(path))
     }
 
     /// Begins a request for the lock with this key. See [`Self::lock`].
     pub fn lock_key(&self, key: Key) -> LockRequest {
-        LockRequest::new(self.clone(), Ok(key), self.shared.has_session)
+        self.request(Ok(key))
+    }
+
+    pub(crate) fn request(&self, key: Result<Key, KeyError>) -> LockRequest {
+        LockRequest::new(self.clone(), key, self.shared.has_session)
     }
 
     /// Releases a grant by its proof, which may come from another client. Returns whether the grant
@@ -437,7 +440,7 @@ impl Client {
         while ended.changed().await.is_ok() {}
     }
 
-    async fn decide(&self, ask: Ask) -> Result<Answer, Error> {
+    pub(crate) async fn decide(&self, ask: Ask) -> Result<Answer, Error> {
         self.call(Want::Ask(ask)).await?.decided()
     }
 

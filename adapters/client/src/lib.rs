@@ -30,11 +30,14 @@ mod error;
 mod guard;
 mod handle;
 mod key_file;
+mod limits;
 mod lock;
 mod options;
 mod questions;
+mod queue;
 mod refusals;
 mod resume;
+mod take;
 mod watching;
 
 pub use election::{Election, Leader, Leadership, Observing};
@@ -44,12 +47,14 @@ pub use handle::{Client, Forced, Killed, Renewed};
 pub use lock::LockRequest;
 pub use options::{Options, SessionOptions, api_key_in};
 pub use questions::{Seen, Servers};
+pub use queue::{PushRequest, Pushed};
 pub use resume::Resumed;
+pub use take::{ItemGuard, TakeRequest};
 pub use watching::Watching;
 
 pub use tenure_core::client::{Failed, Loss, News};
 pub use tenure_core::config::ConfigVersion;
-pub use tenure_core::ids::{Fence, SessionId, Slot, TicketId, TraceId, Version};
+pub use tenure_core::ids::{Fence, ItemId, SessionId, Slot, TicketId, TraceId, Version};
 pub use tenure_core::machine::answer::{Blocker, Grant};
 pub use tenure_core::machine::command::{Acquire, Cause, Force, Kill, Life, Mode, Write};
 pub use tenure_core::machine::key::{Key, Value};
@@ -59,6 +64,9 @@ pub use tenure_core::node::input::{Ask, Proof, Token, Verify};
 pub use tenure_core::query::{
     CardView, Claim, EventId, EventPage, EventQuery, HolderView, Listing, LockView, Order, Page,
     PlaceView, Scope, Selector, SelectorError, Transition, Verdict, WaiterView, WaitingView, What,
+};
+pub use tenure_core::query::{
+    ChannelOrder, Group, ItemState, ItemView, LimitQuery, LimitView, Paging, QueueView, RowPage,
 };
 pub use tenure_core::time::{ClusterTime, HostTime};
 pub use tenure_core::token::{PrivateKey, PublicKey, SessionText, TokenText};

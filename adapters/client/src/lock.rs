@@ -10,10 +10,11 @@ use tenure_core::client::{Failed, Want};
 use tenure_core::limits::TTL_MS_DEFAULT;
 use tenure_core::machine::answer::Answer;
 use tenure_core::machine::command::{Acquire, Life, Mode};
-use tenure_core::machine::key::{Key, KeyError};
+use tenure_core::machine::key::{Key, KeyError, KeyKind};
 use tenure_core::machine::parts::{Part, Parts};
 use tenure_core::machine::tags::Tags;
 use tenure_core::node::input::Ask;
+use tenure_core::query::ItemView;
 use tenure_core::wire::client::{Explained, ServerMessage};
 use tenure_rt::clock::millis;
 
@@ -61,6 +62,12 @@ impl LockRequest {
             instead: Vec::new(),
             overlaps: false,
         }
+    }
+
+    /// The same request for another first lock.
+    pub(crate) fn named(mut self, key: Key) -> Self {
+        self.key = Ok(key);
+        self
     }
 
     /// Requests the lock in shared mode.
@@ -119,6 +126,13 @@ impl LockRequest {
     /// Also requests the lock with this key, in this mode. See [`Self::and`].
     pub fn and_key(mut self, key: Key, mode: Mode) -> Self {
         self.beside.push((Ok(key), Some(mode)));
+        self
+    }
+
+    /// Also requests `permits` permits of each limit that applies to these pairs: the claim gets
+    /// them and its locks, or nothing. See [`Client::limits`].
+    pub fn limits(mut self, pairs: &Key, permits: u32) -> Self {
+        self.beside.push((pairs.limited(permits), None));
         self
     }
 
@@ -199,6 +213,11 @@ impl LockRequest {
     ///
     /// Another client has the lock ([`Error::is_held`]), or no server answered.
     pub async fn acquire(self) -> Result<Guard, Error> {
+        Ok(self.granted().await?.0)
+    }
+
+    /// Makes the claim. A claim for an item of a work queue also gets that item.
+    pub(crate) async fn granted(self) -> Result<(Guard, Option<Box<ItemView>>), Error> {
         let (client, renew) = (self.client.clone(), self.renew);
         let acquire = self.claim()?;
         let place = client.place_for_guard()?;
@@ -208,7 +227,7 @@ impl LockRequest {
                 answer: Answer::Granted(grant),
                 token: Some(token),
                 slot,
-                item: _,
+                item,
             },
             Some(news),
         ) = (reply.word, reply.news.pop())
@@ -216,7 +235,7 @@ impl LockRequest {
             return Err(Error::Confused);
         };
         let of = (client.inner(), place);
-        Ok(Guard::new(of, grant, token, slot, news))
+        Ok((Guard::new(of, grant, token, slot, news), item))
     }
 
     /// Tells what this request would result in if a client without a session made it: whether it
@@ -258,6 +277,11 @@ impl LockRequest {
         let mut parts = Vec::new();
         for (key, mode) in first.chain(beside).chain(instead) {
             let key = key.clone()?;
+            if key.kind() == KeyKind::Limited {
+                let mode = Mode::Shared;
+                parts.push(Part { key, mode });
+                continue;
+            }
             let keys = match self.overlaps {
                 true => key.each_pair()?,
                 false => vec![key],

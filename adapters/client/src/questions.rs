@@ -56,6 +56,7 @@ macro_rules! seen {
         }
     };
 }
+pub(crate) use seen;
 
 impl Client {
     /// The state of a lock. Linearizable.

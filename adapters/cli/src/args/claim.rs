@@ -1,10 +1,11 @@
 //! The arguments that describe a claim, its mode, and the proof of a grant.
 
-use super::Ttl;
 use super::words::{duration, mode, name, part, permits, private_key, tags, token, ttl, value};
-use clap::Args;
+use super::{Ttl, pairs};
+use clap::{ArgGroup, Args};
 use std::time::Duration;
 use tenure_client::{Key, Mode, Part, Tags};
+use tenure_core::limits::PERMITS_MAX;
 use tenure_core::token::{PrivateKey, TokenText};
 
 /// The heading in the help for options that few users need.
@@ -12,10 +13,18 @@ pub(crate) const ADVANCED: &str = "Advanced";
 
 /// The arguments of `lock` and `acquire`.
 #[derive(Debug, Args)]
+#[command(group = ArgGroup::new("of_names").args(["shared", "mode", "permits", "value", "overlap"]).multiple(true).requires("names"))]
 pub(crate) struct ClaimArgs {
     /// Name of the lock, such as deploy/prod or '{env="prod", shard=5u8}'. Of several locks it takes all or none.
-    #[arg(value_name = "NAME", required = true, value_parser = name)]
+    #[arg(value_name = "NAME", required_unless_present = "limits", value_parser = name)]
     pub(crate) names: Vec<Key>,
+    /// Take a permit of each limit that applies to these pairs, such as 'repo="web", user="ann"'. See `tenure limit`.
+    #[arg(long, value_name = "PAIRS", value_parser = pairs, conflicts_with = "or")]
+    pub(crate) limits: Option<Key>,
+    /// Take N permits of each limit, instead of one.
+    #[arg(long, value_name = "N", default_value_t = 1, hide_default_value = true, requires = "limits",
+          value_parser = clap::value_parser!(u32).range(1..=i64::from(PERMITS_MAX)), help_heading = ADVANCED)]
+    pub(crate) limit_permits: u32,
     /// Time until the lock ends without a renewal: 30s, 5m, 250ms; or `none`, to hold it until it is released.
     #[arg(long, short = 't', value_name = "TIME", default_value = "30s", value_parser = ttl)]
     pub(crate) ttl: Ttl,

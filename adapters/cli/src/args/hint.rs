@@ -55,7 +55,12 @@ fn hint(error: &Error) -> Option<&'static str> {
         }
         (ErrorKind::MissingRequiredArgument, _) => {
             let missing = error.get(ContextKind::InvalidArg)?.to_string();
-            let hint = "put `--` before the command: tenure lock deploy -- ./deploy.sh";
+            let hint = match error.get(ContextKind::Usage) {
+                Some(usage) if usage.to_string().contains(" work ") => {
+                    "put `--` before the command: tenure work deploys -- ./apply.sh"
+                }
+                _ => "put `--` before the command: tenure lock deploy -- ./deploy.sh",
+            };
             missing.contains("<CMD>").then_some(hint)
         }
         _ => None,

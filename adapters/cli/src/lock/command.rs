@@ -5,7 +5,9 @@
 //! of the same pipe would lose the terminal, a script would not notice Ctrl-C, and `fg` would
 //! continue the wrong group.
 
+use super::messages::CommandStart;
 use crate::exit::{Code, Exit};
+use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer,
     SendAncillaryMessage, SendFlags, recvmsg, sendmsg,
@@ -16,8 +18,10 @@ use rustix::process::{
 use rustix::stdio::dup2_stdin;
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
-use std::io::{self, ErrorKind, IoSlice, IoSliceMut, Read as _, Write as _};
+use std::fs::File;
+use std::io::{self, ErrorKind, IoSlice, IoSliceMut, Read as _, Seek as _, Write as _};
 use std::mem::MaybeUninit;
+use std::net::Shutdown;
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
@@ -33,7 +37,7 @@ pub(super) const INTERRUPT: &str = "__interrupt";
 pub(super) struct Ready {
     pub(super) pid: Pid,
     /// Connected to the standard input of the process, which gets the real standard input when it
-    /// may begin.
+    /// may begin. The process answers with a byte if it can't run the command.
     begin: UnixStream,
 }
 
@@ -55,18 +59,43 @@ impl Ready {
         Ok(Self { pid, begin })
     }
 
-    /// Lets the command begin, with these variables in its environment, as JSON.
-    pub(super) fn begin(mut self, environment: &str) -> io::Result<()> {
+    /// Lets the command begin.
+    pub(super) fn begin(&mut self, start: &CommandStart) -> io::Result<()> {
         kill_process(self.pid, Signal::CONT)?; // it may have been stopped while it waited
-        let stdin = io::stdin();
-        let stdin = [stdin.as_fd()];
+        let (own, input) = (
+            io::stdin(),
+            start.input.as_deref().map(file_with).transpose()?,
+        );
+        let stdin = [input.as_ref().map_or(own.as_fd(), File::as_fd)];
         let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
         let mut message = SendAncillaryBuffer::new(&mut space);
         message.push(SendAncillaryMessage::ScmRights(&stdin));
         let word = [IoSlice::new(&[0])];
         sendmsg(&self.begin, &word, &mut message, SendFlags::NOSIGNAL)?;
-        self.begin.write_all(environment.as_bytes())
+        self.begin
+            .write_all(&serde_json::to_vec(&start.environment)?)
     }
+
+    /// Tells the process that nothing more follows. It ends, unless it may begin.
+    pub(super) fn close(&self) {
+        if let Err(error) = self.begin.shutdown(Shutdown::Write) {
+            tracing::debug!(%error, "the process for the command has ended");
+        }
+    }
+
+    /// Whether the system could not run the command. Call this after the process has ended.
+    pub(super) fn has_failed_to_run(mut self) -> bool {
+        let answer = self.begin.set_nonblocking(true);
+        matches!(answer.and_then(|()| self.begin.read(&mut [0])), Ok(1))
+    }
+}
+
+/// A file in memory with this content. A pipe could block its writer if the command does not read.
+fn file_with(content: &[u8]) -> io::Result<File> {
+    let mut file = File::from(memfd_create("item", MemfdFlags::CLOEXEC)?);
+    file.write_all(content)?;
+    file.rewind()?;
+    Ok(file)
 }
 
 /// Waits for [`Ready::begin`]. Returns the variables for the command's environment, after this
@@ -97,6 +126,7 @@ pub(super) fn become_command(parent: &OsStr, command: &[OsString]) -> Result<u8,
     // The parent may have been killed before the call above.
     let now = getppid().map(|pid| pid.to_string());
     let has_parent = now.as_deref().map(OsStr::new) == Some(parent);
+    let mut wrapper = File::from(io::stdin().as_fd().try_clone_to_owned()?); // closed by exec
     let begun = if has_parent { begun()? } else { None };
     let Some(environment) = begun else {
         return Ok(Code::NotAcquired as u8);
@@ -108,6 +138,7 @@ pub(super) fn become_command(parent: &OsStr, command: &[OsString]) -> Result<u8,
         .args(arguments)
         .envs(environment)
         .exec();
+    drop(wrapper.write_all(&[0])); // unless the wrapper has ended
     // The exit codes that shells use for a command that they can't run.
     let code = match error.kind() {
         ErrorKind::NotFound => Code::NotFound,

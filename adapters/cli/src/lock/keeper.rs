@@ -6,14 +6,15 @@
 
 use super::PASSED_ON;
 use super::family::{Descendant, ProcessTree};
-use crate::args::{ClaimArgs, LockArgs, Ttl};
+use super::messages::{CommandEnd, CommandResult, CommandStart};
+use crate::args::{ClaimArgs, LockArgs, RunArgs, Ttl};
 use crate::ended;
 use crate::exit::{Code, Exit};
 use crate::holder;
 use crate::log;
 use crate::print::{joined, text};
 use crate::verbs::{SILENCE, claim, not_acquired, options, proclaim};
-use rustix::process::{getpid, getppid, setsid};
+use rustix::process::{Pid, getpid, getppid, setsid};
 use serde_json::json;
 use std::convert::Infallible;
 use std::future::pending;
@@ -45,17 +46,17 @@ const FIRST_LOOK: Duration = Duration::from_millis(500);
 /// Takes the lock, writes the variables for the command to standard output, and keeps the lock
 /// until the command has ended.
 pub(super) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
-    let orphaned = || Exit::system("the process that started this one has ended");
-    let wrapper = getppid().ok_or_else(orphaned)?;
-    begin(lock)?;
-    let mut over = Over::attend();
+    let (wrapper, mut over) = begin(&lock.run)?;
     let client = client_of(lock)?;
     let wait = match lock.try_once {
         true => Duration::ZERO,
         false => lock.wait.unwrap_or(Duration::from_millis(WAIT_MS_MAX)),
     };
-    let program = lock.command.first().cloned().unwrap_or_default();
-    let request = claim(&client, &lock.claim, holder::of(wrapper, &program));
+    let request = claim(
+        &client,
+        &lock.claim,
+        holder::of(wrapper, lock.run.program()),
+    );
     let asked = request.clone().wait(wait);
     let request = match lock.grace {
         Some(_) => request.in_session(),
@@ -64,30 +65,19 @@ pub(super) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
     let guard = select! { biased;
         never = tell_who_has_it(asked, &lock.claim) => match never {},
         guard = request.wait(wait).acquire() => guard.map_err(|error| not_acquired(&error))?,
-        () = over.come() => {
+        _ = over.come() => {
             take_leave(client).await; // leaves the queue
             return Err(Exit::new(Code::NotAcquired, "stopped while waiting for the lock"));
         }
     };
-    let guard = proclaim(guard, &lock.claim).await?;
-    let token = guard.proof().text().to_string();
-    // If the wrapper is gone, the end of standard input reports that next.
-    drop(writeln!(io::stdout(), "{}", environment(&guard, &token)));
-    let mut held = GuardedCommand {
-        family: ProcessTree::new(wrapper, getpid(), format!("{TOKEN}={token}")),
-        guard,
-        over,
-        margin: margin(lock),
-        expires: lock.claim.expires.is_some(),
-        is_foreign_told: false,
-    };
-    let mut ended = held.watch().await;
-    if ended.is_ok() {
-        held.end_what_is_left(lock.leave_running).await;
-    }
+    let mut guard = proclaim(guard, &lock.claim).await?;
+    let start = CommandStart::default();
+    let mut held = GuardedCommand::start(&mut guard, (wrapper, over), start, margin(lock));
+    held.expires = lock.claim.expires.is_some();
+    let mut ended = held.run(lock.leave_running).await.map(drop);
     // If an operator revoked the lock, it is released as soon as the command has ended.
     if ended.is_ok() || held.is_wanted_back() {
-        ended = ended.and(held.give_back(client).await);
+        ended = ended.and(give_back(guard, client).await);
     }
     ended?;
     messages::flush();
@@ -95,46 +85,44 @@ pub(super) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
 }
 
 /// Detaches this process from the terminal, and from signals that are meant for the wrapper.
-/// Notices never wait for a full pipe.
-fn begin(lock: &LockArgs) -> io::Result<()> {
-    log::begin_notices(lock.quiet)?;
-    setsid()?;
+/// Notices never wait for a full pipe. Returns the wrapper, and the end of its command.
+pub(super) fn begin(run: &RunArgs) -> Result<(Pid, Over), Exit> {
+    let orphaned = || Exit::system("the process that started this one has ended");
+    let wrapper = getppid().ok_or_else(orphaned)?;
+    log::begin_notices(run.quiet)?;
+    setsid().map_err(io::Error::from)?;
     drop(Signals::listen(PASSED_ON.map(|signal| signal.as_raw()))?);
-    Ok(())
+    Ok((wrapper, Over::attend()))
 }
 
-/// Waits for the end of standard input. Before it ends, the wrapper writes a byte if no process of
-/// the command is left.
-struct Over {
-    come: oneshot::Receiver<bool>,
-    /// Whether no process of the command is left. `None` until standard input has ended.
-    nothing_runs: Option<bool>,
+/// Waits for the end of standard input, on which the wrapper reports how the command ended.
+pub(super) struct Over {
+    come: oneshot::Receiver<CommandEnd>,
+    /// `None` until standard input has ended.
+    end: Option<CommandEnd>,
 }
 
 impl Over {
     fn attend() -> Self {
         let (tell, come) = oneshot::channel();
         std::thread::spawn(move || {
-            let read = io::copy(&mut io::stdin(), &mut io::sink());
-            let told = tell.send(read.is_ok_and(|read| read > 0));
+            let told = tell.send(serde_json::from_reader(io::stdin()).unwrap_or_default());
             tracing::debug!(?told, "the command has ended");
         });
-        Self {
-            come,
-            nothing_runs: None,
-        }
+        Self { come, end: None }
     }
 
-    async fn come(&mut self) {
-        if self.nothing_runs.is_none() {
-            self.nothing_runs = Some((&mut self.come).await == Ok(true));
+    pub(super) async fn come(&mut self) -> CommandEnd {
+        if self.end.is_none() {
+            self.end = Some((&mut self.come).await.unwrap_or_default());
         }
+        self.end.unwrap_or_default()
     }
 }
 
 /// Lets the client finish its requests. Without a server the caller waits only briefly, and the
 /// lock ends with its ttl.
-async fn take_leave(client: Client) {
+pub(super) async fn take_leave(client: Client) {
     if clock::timeout(FAREWELL, client.finish()).await.is_none() {
         tracing::debug!("no server answered the last requests");
     }
@@ -143,11 +131,14 @@ async fn take_leave(client: Client) {
 /// How long before the deadline the command is asked to end.
 fn margin(lock: &LockArgs) -> Duration {
     match (lock.claim.expires, lock.claim.ttl) {
-        (Some(ttl), _) | (None, Ttl::Lease(ttl)) => {
-            LAST_CALL.min(ttl.min(lock.grace.unwrap_or(ttl)) / 4)
-        }
+        (Some(ttl), _) | (None, Ttl::Lease(ttl)) => margin_of(ttl.min(lock.grace.unwrap_or(ttl))),
         (None, Ttl::None) => Duration::ZERO,
     }
+}
+
+/// How long before the end of a lease with this ttl the command is asked to end.
+pub(super) fn margin_of(ttl: Duration) -> Duration {
+    LAST_CALL.min(ttl / 4)
 }
 
 /// Prints which client holds the lock, if it is not granted soon.
@@ -157,9 +148,11 @@ async fn tell_who_has_it(request: LockRequest, claim: &ClaimArgs) -> Infallible 
     if let Ok(Explained::Wait { by, .. }) = seen.map(|seen| seen.value)
         && let Some(by) = by.first()
     {
-        let what = match (&*claim.names, &*claim.and) {
-            ([one], []) => one.to_string(),
-            _ => "one of its locks".to_owned(),
+        let what = match (&*claim.names, &*claim.and, &claim.limits) {
+            ([one], [], None) => one.to_string(),
+            (_, _, None) => "one of its locks".to_owned(),
+            ([], [], Some(_)) => "a permit of a limit".to_owned(),
+            (_, _, Some(_)) => "one of its locks or limits".to_owned(),
         };
         let (holder, fence) = (text(&by.holder), by.fence);
         eprintln!("tenure: waiting for {what}, held by {holder} under fence {fence}");
@@ -169,7 +162,7 @@ async fn tell_who_has_it(request: LockRequest, claim: &ClaimArgs) -> Infallible 
 
 /// The client that takes the lock. With `--grace` it has a session, and the lock lives with that.
 fn client_of(lock: &LockArgs) -> Result<Client, Exit> {
-    let options = options(&lock.service, lock.claim.key.as_ref());
+    let options = options(&lock.run.service, lock.claim.key.as_ref());
     let options = match (lock.grace, lock.claim.ttl) {
         (None, _) => options,
         (Some(_), Ttl::None) => {
@@ -189,19 +182,9 @@ fn client_of(lock: &LockArgs) -> Result<Client, Exit> {
 /// The variable that contains the token, in the command's environment.
 const TOKEN: &str = "LOCK_TOKEN";
 
-/// The variables for the command's environment, as JSON.
-fn environment(guard: &Guard, token: &str) -> String {
-    let environment = json!({
-        "LOCK_NAME": guard.grant().key().to_string(),
-        "LOCK_FENCE": guard.fence().to_string(),
-        TOKEN: token,
-    });
-    environment.to_string()
-}
-
 /// A lock, and the command that runs under it.
-struct GuardedCommand {
-    guard: Guard,
+pub(super) struct GuardedCommand<'a> {
+    guard: &'a mut Guard,
     family: ProcessTree,
     over: Over,
     /// How long before the deadline the command is asked to end.
@@ -211,20 +194,57 @@ struct GuardedCommand {
     is_foreign_told: bool,
 }
 
-impl GuardedCommand {
+impl<'a> GuardedCommand<'a> {
+    /// Lets the wrapper begin the command, with the variables of the lock besides those of `start`.
+    pub(super) fn start(
+        guard: &'a mut Guard,
+        (wrapper, over): (Pid, Over),
+        mut start: CommandStart,
+        margin: Duration,
+    ) -> Self {
+        let token = guard.proof().text().to_string();
+        let family = ProcessTree::new(wrapper, getpid(), format!("{TOKEN}={token}"));
+        start.environment.extend([
+            ("LOCK_NAME".to_owned(), guard.grant().key().to_string()),
+            ("LOCK_FENCE".to_owned(), guard.fence().to_string()),
+            (TOKEN.to_owned(), token),
+        ]);
+        let line = json!(start).to_string();
+        // If the wrapper is gone, the end of standard input reports that next.
+        drop(writeln!(io::stdout(), "{line}"));
+        Self {
+            guard,
+            family,
+            over,
+            margin,
+            expires: false,
+            is_foreign_told: false,
+        }
+    }
+
+    /// Keeps the lock until the command and the processes that it left running have ended. Fails if
+    /// the command had to be ended.
+    pub(super) async fn run(&mut self, leave_running: bool) -> Result<CommandResult, Exit> {
+        let end = self.watch().await?;
+        if !(end.nothing_runs || leave_running && self.family.has_wrapper()) {
+            self.end_what_is_left().await;
+        }
+        Ok(end.result)
+    }
+
     /// Whether the lock ends because an operator revoked it, and not because no server answers.
-    fn is_wanted_back(&self) -> bool {
+    pub(super) fn is_wanted_back(&self) -> bool {
         matches!(self.guard.news(), News::Revoked { until, last } if until == last)
     }
 
     /// Waits until the command ends. Ends the command if the lock is lost, or may be lost soon.
-    async fn watch(&mut self) -> Result<(), Exit> {
+    async fn watch(&mut self) -> Result<CommandEnd, Exit> {
         let mut until = self.guard.until();
         let (mut is_revoked, mut look_at) = (false, clock::now().plus(FIRST_LOOK));
         loop {
             let last_call = until.map_or(HostTime::MAX, |until| before(until, self.margin));
             select! { biased;
-                () = self.over.come() => return Ok(()),
+                end = self.over.come() => return Ok(end),
                 news = self.guard.changed() => match news {
                     News::Until(known) => {
                         until = known;
@@ -245,7 +265,7 @@ impl GuardedCommand {
                     self.family.terminate();
                     let until = until.unwrap_or(HostTime::MAX);
                     select! { biased;
-                        () = self.over.come() => {}
+                        _ = self.over.come() => {}
                         () = belief::sleep_until(before(until, self.margin / 2)) => {}
                     }
                     return Err(self.lost(&self.why_ended(late)));
@@ -296,12 +316,9 @@ impl GuardedCommand {
         }
     }
 
-    /// Ends the processes that the command left running, unless they may stay: they must not go on
-    /// without the lock. While the lock is safe, they get time to end by themselves.
-    async fn end_what_is_left(&mut self, leave_running: bool) {
-        if self.over.nothing_runs == Some(true) || leave_running && self.family.has_wrapper() {
-            return;
-        }
+    /// Ends the processes that the command left running: they must not go on without the lock.
+    /// While the lock is safe, they get time to end by themselves.
+    async fn end_what_is_left(&mut self) {
         let until = self.guard.until().unwrap_or(HostTime::MAX);
         let family = &self.family;
         let mut left = Vec::new();
@@ -329,22 +346,22 @@ impl GuardedCommand {
             eprintln!("tenure: the command left {names} running, and this process may not end it");
         }
     }
+}
 
-    /// Releases the lock. Fails if the lock was lost before.
-    async fn give_back(self, client: Client) -> Result<(), Exit> {
-        let (key, fence) = (self.guard.grant().key().clone(), self.guard.fence());
-        let lost = match self.guard.release().await {
-            Ok(false) => None,
-            Ok(true) => ended::how(&client, key, fence).await,
-            Err(error) => {
-                eprintln!("tenure: the lock was not released: {error}");
-                None
-            }
-        };
-        take_leave(client).await; // also closes its session
-        let lost = lost.map(|how| format!("the lock was lost before the command ended: {how}"));
-        lost.map_or(Ok(()), |why| Err(Exit::new(Code::Lost, why)))
-    }
+/// Releases the lock. Fails if the lock was lost before.
+async fn give_back(guard: Guard, client: Client) -> Result<(), Exit> {
+    let (key, fence) = (guard.grant().key().clone(), guard.fence());
+    let lost = match guard.release().await {
+        Ok(false) => None,
+        Ok(true) => ended::how(&client, key, fence).await,
+        Err(error) => {
+            eprintln!("tenure: the lock was not released: {error}");
+            None
+        }
+    };
+    take_leave(client).await; // also closes its session
+    let lost = lost.map(|how| format!("the lock was lost before the command ended: {how}"));
+    lost.map_or(Ok(()), |why| Err(Exit::new(Code::Lost, why)))
 }
 
 const SUDO: &str = "Use `sudo tenure lock … -- CMD`, without sudo in CMD";

@@ -28,7 +28,7 @@ pub(super) const WITNESS: &str = "__witness";
 
 /// A supervisor such as systemd may signal one process after the other. It has reached all of them
 /// within this time.
-const ALL_AT_ONCE: Duration = Duration::from_millis(10);
+pub(super) const ALL_AT_ONCE: Duration = Duration::from_millis(10);
 
 /// Asks the witness to answer. It has no other effect, whereas SIGCONT would discard a pending SIGTSTP.
 const PROBE: Signal = Signal::URG;

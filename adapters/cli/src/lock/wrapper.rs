@@ -8,13 +8,15 @@ use super::PASSED_ON;
 use super::children::{Children, start_helper};
 use super::command::{self, Ready};
 use super::family::{ProcessTree, group_of};
-use super::witness::{ReceivedSignal, Witness};
-use crate::args::LockArgs;
+use super::messages::{CommandEnd, CommandResult, CommandStart};
+use super::witness::{ALL_AT_ONCE, ReceivedSignal, Witness};
+use crate::args::RunArgs;
 use crate::exit::{Code, Exit};
 use crate::log;
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, WaitStatus, getpid, kill_process};
 use rustix::termios::{tcgetpgrp, tcsetpgrp};
+use serde_json::json;
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, Write as _};
@@ -31,28 +33,30 @@ use tenure_rt::{clock, select};
 /// any more.
 const RELEASE_PATIENCE: Duration = Duration::from_secs(1);
 
+/// The signals that ask this process and its command to end.
+const ENDS: [Signal; 4] = [Signal::HUP, Signal::INT, Signal::QUIT, Signal::TERM];
+
 /// The process that holds the lock: see [`super::keeper`].
 struct KeeperProcess {
     pid: Pid,
     /// Open as long as the command runs.
     stdin: Option<ChildStdin>,
-    /// The variables for the command's environment, as JSON.
-    granted: oneshot::Receiver<String>,
+    granted: oneshot::Receiver<CommandStart>,
 }
 
 impl KeeperProcess {
     fn start() -> io::Result<Self> {
         let mut words: Vec<OsString> = std::env::args_os().skip(1).collect();
-        words.insert(1, "--attached".into()); // after `lock`
+        words.insert(1, "--attached".into()); // after `lock` or `work`
         let mut command = Command::new("/proc/self/exe");
         command.arg0("tenure-keeper").args(words);
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
         let (tell, granted) = oneshot::channel();
         let (pid, stdin) = start_helper("keeper", command, move |stdout| {
             let mut stdout = BufReader::new(stdout);
-            let mut environment = String::new();
-            if stdout.read_line(&mut environment)? > 0 {
-                drop(tell.send(environment)); // unless the wrapper ends
+            let mut start = String::new();
+            if stdout.read_line(&mut start)? > 0 {
+                drop(tell.send(serde_json::from_str(&start)?)); // unless the wrapper ends
             }
             io::copy(&mut stdout, &mut io::sink()).map(drop) // as long as it runs
         })?;
@@ -65,17 +69,18 @@ impl KeeperProcess {
 
     /// Lets the keeper release the lock, once it has ended everything that the command left
     /// running.
-    fn release(&mut self, children: &mut Children) {
+    fn release(&mut self, end: CommandEnd) {
         if let Some(mut stdin) = self.stdin.take()
-            && !children.any_is_left()
-            && let Err(error) = stdin.write_all(&[0])
+            && let Err(error) = stdin.write_all(json!(end).to_string().as_bytes())
         {
             tracing::debug!(%error, "the process that renews the lock has ended");
         }
     }
 }
 
-struct Wrapper {
+/// The wrapper, with the other processes of one run of the command.
+pub(super) struct Wrapper<'a> {
+    args: &'a RunArgs,
     keeper: KeeperProcess,
     /// The process that becomes the command. `None` once the lock is granted, or the wait is over.
     ready: Option<Ready>,
@@ -84,32 +89,60 @@ struct Wrapper {
     signals: Signals,
     /// The status of the keeper after it has ended.
     kept: Option<u8>,
+    /// The first signal of [`ENDS`] that this process got.
+    stopped_by: Option<Signal>,
 }
 
-/// Runs the command of `tenure lock`. Returns the exit status.
-pub(super) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
-    log::be_quiet(lock.quiet);
-    let mut wrapper = Wrapper::start(&lock.command)?;
-    let (ready, environment) = match wrapper.granted().await {
-        Ok(granted) => granted,
-        Err(code) => return Ok(code),
-    };
-    let command = ready.pid;
-    wrapper.witness.begin().await;
-    if let Err(error) = ready.begin(&environment) {
-        eprintln!("tenure: the command can't be started: {error}");
+/// The outcome of one run of the command.
+pub(super) struct CommandRun {
+    /// The status of the keeper. `None` if the wrapper did not wait for it.
+    kept: Option<u8>,
+    course: CommandCourse,
+}
+
+/// How far the command came.
+enum CommandCourse {
+    /// The lock was not granted.
+    NotBegun { stopped_by: Option<Signal> },
+    /// The system could not run the command.
+    NotRun(Option<WaitStatus>),
+    /// The command ran under the lock.
+    Ended(Option<WaitStatus>),
+}
+
+impl CommandRun {
+    /// The exit status of a wrapper that ends after this run.
+    pub(super) fn code(self) -> Result<u8, Exit> {
+        use CommandCourse::{Ended, NotBegun, NotRun};
+        match (self.course, self.kept.filter(|code| *code != 0)) {
+            (
+                NotBegun {
+                    stopped_by: Some(Signal::INT),
+                },
+                _,
+            ) => Ok(command::end_by_interrupt()),
+            (_, Some(code)) => Ok(code),
+            (NotBegun { .. }, None) => Ok(Code::NotAcquired as u8),
+            (NotRun(status) | Ended(status), None) => {
+                let code = status.map(command::code);
+                code.ok_or_else(|| Exit::system("the command has disappeared"))
+            }
+        }
     }
-    let status = wrapper.stand_for(command, lock.stop_timeout).await;
-    let kept = wrapper.released().await;
-    match (kept, status) {
-        (None | Some(0), Some(status)) => Ok(command::code(status)),
-        (Some(code), _) => Ok(code),
-        (None, None) => Err(Exit::system("the command has disappeared")),
+
+    /// Whether another run may succeed: the system can run the command, and the keeper had no other
+    /// problem than a lost lock.
+    pub(super) fn may_repeat(&self) -> bool {
+        let is_kept = self
+            .kept
+            .is_none_or(|code| code == 0 || code == Code::Lost as u8);
+        is_kept && !matches!(self.course, CommandCourse::NotRun(_))
     }
 }
 
-impl Wrapper {
-    fn start(command: &[OsString]) -> io::Result<Self> {
+impl<'a> Wrapper<'a> {
+    pub(super) fn start(args: &'a RunArgs) -> io::Result<Self> {
+        log::be_quiet(args.quiet);
         // The command ignores the signals that the shell made this process ignore, so the wrapper
         // does not listen for them.
         let ignored = ignored();
@@ -117,23 +150,91 @@ impl Wrapper {
         let passed_on = passed_on.map(|signal| signal.as_raw());
         let signals = Signals::listen(passed_on.filter(|signal| ignored >> (signal - 1) & 1 == 0))?;
         Ok(Self {
+            args,
             children: Children::attend()?,
             keeper: KeeperProcess::start()?,
             witness: Witness::start()?,
-            ready: Some(Ready::start(command)?),
+            ready: Some(Ready::start(&args.command)?),
             signals,
             kept: None,
+            stopped_by: None,
         })
     }
 
-    /// Waits for the lock. Returns an exit status if it is not granted.
-    async fn granted(&mut self) -> Result<(Ready, String), u8> {
-        let mut stopped_by = None;
+    /// Starts the processes for another run. No signal is lost between two runs.
+    pub(super) fn start_again(&mut self) -> io::Result<()> {
+        (self.keeper, self.kept) = (KeeperProcess::start()?, None);
+        self.witness = Witness::start()?;
+        self.ready = Some(Ready::start(&self.args.command)?);
+        Ok(())
+    }
+
+    /// The signal that asked this process to end, if it got one.
+    pub(super) const fn stopped_by(&self) -> Option<Signal> {
+        self.stopped_by
+    }
+
+    /// Waits for the lock, runs the command, and waits until the lock is released.
+    pub(super) async fn run(&mut self) -> CommandRun {
+        let Some((mut ready, start)) = self.granted().await else {
+            self.witness.end();
+            let (kept, stopped_by) = (self.kept, self.stopped_by);
+            let course = CommandCourse::NotBegun { stopped_by };
+            return CommandRun { kept, course };
+        };
+        self.witness.begin().await;
+        if let Err(error) = ready.begin(&start) {
+            eprintln!("tenure: the command can't be started: {error}");
+        }
+        ready.close();
+        let status = self.stand_for(ready.pid).await;
+        let (result, course) = match ready.has_failed_to_run() {
+            true => (CommandResult::Interrupted, CommandCourse::NotRun(status)),
+            false => {
+                let result = self.result_of(status, start.input.is_some()).await;
+                (result, CommandCourse::Ended(status))
+            }
+        };
+        let kept = self.released(result).await;
+        CommandRun { kept, course }
+    }
+
+    /// The result of a command that ended with this status.
+    async fn result_of(&mut self, status: Option<WaitStatus>, has_item: bool) -> CommandResult {
+        if status.and_then(WaitStatus::exit_status) == Some(0) {
+            return CommandResult::Succeeded;
+        }
+        // A signal to the whole group may end the command before this process hears of it.
+        if has_item && let Some(signal) = clock::timeout(ALL_AT_ONCE, self.signals.heard()).await {
+            self.note(signal);
+        }
+        match self.stopped_by {
+            Some(_) => CommandResult::Interrupted,
+            None => CommandResult::Failed,
+        }
+    }
+
+    /// Remembers a signal that asks this process to end.
+    fn note(&mut self, signal: i32) {
+        let ends = ENDS.into_iter().find(|ends| ends.as_raw() == signal);
+        self.stopped_by = self.stopped_by.or(ends);
+    }
+
+    /// Waits for the lock. Returns `None` after the keeper has ended without it.
+    async fn granted(&mut self) -> Option<(Ready, CommandStart)> {
         loop {
             select! { biased;
-                environment = &mut self.keeper.granted, if self.ready.is_some() => {
-                    match (environment, self.ready.take()) {
-                        (Ok(environment), Some(ready)) => return Ok((ready, environment)),
+                signal = self.signals.heard() => match Signal::from_named_raw(signal) {
+                    Some(Signal::TSTP) => stop(),
+                    Some(Signal::CONT) | None => {}
+                    Some(_) => {
+                        self.note(signal);
+                        self.leave_the_line();
+                    }
+                },
+                start = &mut self.keeper.granted, if self.ready.is_some() => {
+                    match (start, self.ready.take()) {
+                        (Ok(start), Some(ready)) => return Some((ready, start)),
                         _ => self.leave_the_line(), // the keeper says why
                     }
                 }
@@ -142,28 +243,19 @@ impl Wrapper {
                         self.leave_the_line(); // there is nothing more to run
                     }
                     child => if self.is_kept_no_more(child) {
-                        return Err(match (stopped_by, self.kept) {
-                            (Some(Signal::INT), _) => command::end_by_interrupt(),
-                            (_, None | Some(0)) => Code::NotAcquired as u8,
-                            (_, Some(code)) => code,
-                        });
+                        return None;
                     }
                 },
-                signal = self.signals.heard() => match Signal::from_named_raw(signal) {
-                    Some(Signal::TSTP) => stop(),
-                    Some(Signal::CONT) | None => {}
-                    signal => {
-                        stopped_by = stopped_by.or(signal);
-                        self.leave_the_line();
-                    }
-                }
             }
         }
     }
 
     fn leave_the_line(&mut self) {
         self.ready = None;
-        self.keeper.stdin = None;
+        self.keeper.release(CommandEnd {
+            result: CommandResult::Interrupted,
+            nothing_runs: true,
+        });
     }
 
     /// Whether this is the process that becomes the command.
@@ -173,11 +265,7 @@ impl Wrapper {
     }
 
     /// Passes signals on to the command until it ends.
-    async fn stand_for(
-        &mut self,
-        command: Pid,
-        stop_timeout: Option<Duration>,
-    ) -> Option<WaitStatus> {
+    async fn stand_for(&mut self, command: Pid) -> Option<WaitStatus> {
         let family = ProcessTree::new(getpid(), self.keeper.pid, String::new());
         let mut kill_at = HostTime::MAX;
         loop {
@@ -194,6 +282,7 @@ impl Wrapper {
                     }
                 },
                 signal = self.signals.heard() => {
+                    self.note(signal);
                     if signal == Signal::CONT.as_raw() {
                         self.witness.wake();
                     }
@@ -201,9 +290,9 @@ impl Wrapper {
                 }
                 heard = self.witness.answer() => {
                     pass_on(heard, command);
-                    let ends = [Signal::HUP, Signal::INT, Signal::QUIT, Signal::TERM];
-                    if ends.map(Signal::as_raw).contains(&heard.signal) {
-                        let patience = stop_timeout.map(|patience| clock::now().plus(patience));
+                    if ENDS.map(Signal::as_raw).contains(&heard.signal) {
+                        let patience = self.args.stop_timeout;
+                        let patience = patience.map(|patience| clock::now().plus(patience));
                         kill_at = kill_at.min(patience.unwrap_or(HostTime::MAX));
                     }
                 }
@@ -238,17 +327,24 @@ impl Wrapper {
 
     /// Lets the keeper release the lock after the command has ended, and waits for that. Returns
     /// the status of the keeper, or `None` if this process was asked to end meanwhile.
-    async fn released(mut self) -> Option<u8> {
+    async fn released(&mut self, result: CommandResult) -> Option<u8> {
         let began = Instant::now();
         self.witness.end();
-        self.keeper.release(&mut self.children);
+        let nothing_runs = !self.children.any_is_left();
+        self.keeper.release(CommandEnd {
+            result,
+            nothing_runs,
+        });
         while self.kept.is_none() {
             select! { biased;
                 child = self.children.next() => if self.is_kept_no_more(child) {
                     break;
                 },
-                _ = self.signals.heard() => if began.elapsed() > RELEASE_PATIENCE {
-                    break;
+                signal = self.signals.heard() => {
+                    self.note(signal);
+                    if began.elapsed() > RELEASE_PATIENCE {
+                        break;
+                    }
                 }
             }
         }

@@ -2,11 +2,13 @@
 
 use crate::cluster::{ClusterState, ReportedStatus};
 use crate::exit::Exit;
+use crate::pages::ListRow;
 use crate::print::{age, joined, list, text, word};
 use crate::table::{TablePrinter, Tone, cut, paint};
 use serde_json::Value;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use tenure_client::QueueView;
 use tenure_core::time::HostTime;
 
 /// How many holders are named that keep other clients waiting.
@@ -28,6 +30,7 @@ pub(super) enum Sort {
 pub(super) struct ClusterSample {
     pub(super) servers: ClusterState,
     pub(super) locks: Vec<LockRow>,
+    pub(super) queues: Vec<QueueView>,
     pub(super) when: HostTime,
 }
 
@@ -129,6 +132,13 @@ impl Picture {
         let waiting = seen.servers.most(|status| status.tickets);
         lines.push(fit(&blockers(&seen.locks, waiting), Tone::Plain));
         lines.push(String::new());
+        // Most of the lines are for locks.
+        let queues = seen.queues.iter().take(count / 5).map(QueueView::cells);
+        let queues: Vec<_> = queues.collect();
+        if !queues.is_empty() {
+            lines.extend(TablePrinter::within(QueueView::HEAD, width).rows(&queues));
+            lines.push(String::new());
+        }
         let mut table =
             TablePrinter::within(["WAIT", "LONGEST", "HELD", "LEFT", "LOCK", "HOLDER"], width);
         let room = count.saturating_sub(lines.len() + 1);

@@ -34,6 +34,9 @@ pub(crate) async fn explain(user: &str, asked: &AcquireArgs) -> Result<(), Exit>
             false => locks.push(key.clone()),
         }
     }
+    if let Some(pairs) = &claim.limits {
+        locks.push(pairs.limited(claim.limit_permits).map_err(Exit::usage)?);
+    }
     let missing = locks.iter().find(|lock| !reach.has(lock.as_bytes()));
     let forbidden = missing.map(|lock| Forbidden {
         user: user.to_owned(),

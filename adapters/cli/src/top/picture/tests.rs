@@ -31,6 +31,7 @@ fn changes_are_those_of_locks() {
         ClusterSample {
             servers: serde_json::from_value::<ClusterState>(servers).expect("it is one"),
             locks: Vec::new(),
+            queues: Vec::new(),
             when: HostTime::from_nanos(at_s * 1_000_000_000),
         }
     };

@@ -1,0 +1,59 @@
+//! The arguments of `work`.
+
+use super::pairs::{selector, short_name, taints};
+use super::words::{ttl, wait};
+use super::{RunArgs, Ttl};
+use clap::Args;
+use std::time::Duration;
+use tenure_client::{ChannelOrder, Selector, Tags};
+use tenure_core::values::bare;
+
+/// The arguments of `work`.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+The command gets the item's data on standard input, and these variables:
+  ITEM_ID ITEM_CHANNEL ITEM_ATTEMPT LOCK_NAME LOCK_FENCE LOCK_TOKEN
+If it exits with 0, the item is done. Otherwise the item is retried later.
+
+Example:  tenure work deploys --selector 'kind=\"web\"' -- ./apply.sh")]
+pub(crate) struct WorkArgs {
+    /// Name of the work queue.
+    #[arg(value_name = "QUEUE", value_parser = short_name)]
+    pub(crate) queue: String,
+    /// Take one item, and exit with the status of the command.
+    #[arg(long)]
+    pub(crate) once: bool,
+    /// Exit if no item is ready for this time. Default: wait without end.
+    #[arg(long, short, value_name = "TIME", value_parser = wait)]
+    pub(crate) wait: Option<Duration>,
+    /// Only channels with matching pairs, such as 'kind="web" and name!="cart"'.
+    #[arg(long, value_name = "CONDITION", value_parser = selector)]
+    pub(crate) selector: Option<Selector>,
+    /// Order among the ready channels: oldest, round-robin, random or priority.
+    #[arg(long, value_name = "ORDER", default_value = "oldest", value_parser = order)]
+    pub(crate) order: ChannelOrder,
+    /// Also take items of channels with these taints, such as 'broken="disk"'.
+    #[arg(long, value_name = "PAIRS", value_parser = taints)]
+    pub(crate) tolerates: Option<Tags>,
+    /// Time after which the attempt of a worker that died counts as failed. A running worker renews it.
+    #[arg(long, short, value_name = "TIME", default_value = "30s", value_parser = lease)]
+    pub(crate) ttl: Duration,
+    /// Name of the worker, for other users. Default: user, host, process and program.
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) holder: Option<String>,
+    #[command(flatten)]
+    pub(crate) run: RunArgs,
+}
+
+fn order(text: &str) -> Result<ChannelOrder, String> {
+    let name = bare(text).to_ascii_lowercase().replace('_', "-");
+    let names = ChannelOrder::ALL.map(ChannelOrder::name).join(", ");
+    ChannelOrder::named(&name).ok_or_else(|| format!("expected one of {names}"))
+}
+
+fn lease(text: &str) -> Result<Duration, String> {
+    match ttl(text)? {
+        Ttl::Lease(ttl) => Ok(ttl),
+        Ttl::None => Err("a worker needs a time, so that its item returns if it dies".to_owned()),
+    }
+}

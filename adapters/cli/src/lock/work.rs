@@ -1,0 +1,172 @@
+//! `tenure work QUEUE -- CMD`: runs a command for one item after another. Each run is that of
+//! `tenure lock`, with the item's channel as the lock.
+
+use super::command;
+use super::keeper::{self, GuardedCommand, take_leave};
+use super::messages::{CommandResult, CommandStart};
+use super::wrapper::Wrapper;
+use crate::args::{Service, WorkArgs};
+use crate::ended;
+use crate::exit::{Code, Exit};
+use crate::holder;
+use crate::items::channel_of;
+use crate::print::{at_most, millis, text};
+use crate::reach;
+use crate::verbs::{not_acquired, service};
+use rustix::process::Signal;
+use std::time::Duration;
+use tenure_client::{Client, Error, Failed, ItemGuard, ItemView, TakeRequest, codes};
+use tenure_core::limits::WAIT_MS_MAX;
+use tenure_core::time::HostTime;
+use tenure_rt::{clock, select};
+use tenure_server::messages;
+
+/// The pause before a worker asks again for an item, or whether a server has its report.
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// Runs as the wrapper. Returns the exit status.
+pub(super) async fn wrap(work: &WorkArgs) -> Result<u8, Exit> {
+    let mut wrapper = Wrapper::start(&work.run)?;
+    if work.once {
+        return wrapper.run().await.code();
+    }
+    loop {
+        let run = wrapper.run().await;
+        match wrapper.stopped_by() {
+            Some(Signal::INT) => return Ok(command::end_by_interrupt()),
+            Some(_) => return Ok(0),
+            None if run.may_repeat() => wrapper.start_again()?,
+            None => return run.code(),
+        }
+    }
+}
+
+/// Runs as the keeper: takes an item, keeps it until the command has ended, and reports the result.
+pub(super) async fn keep(work: &WorkArgs) -> Result<u8, Exit> {
+    let (wrapper, mut over) = keeper::begin(&work.run)?;
+    let client = service(&work.run.service)?;
+    let holder = work.holder.clone();
+    let holder = holder.unwrap_or_else(|| holder::of(wrapper, work.run.program()));
+    let taken = select! { biased;
+        taken = next_item(request(&client, work).holder(&holder), work) => Some(taken?),
+        _ = over.come() => None,
+    };
+    let Some(mut taken) = taken else {
+        take_leave(client).await; // ends the wait
+        return Ok(0);
+    };
+    let (start, margin) = (start_with(taken.item()), keeper::margin_of(work.ttl));
+    let mut held = GuardedCommand::start(&mut taken, (wrapper, over), start, margin);
+    let result = match held.run(false).await {
+        Ok(result) => result,
+        Err(exit) if held.is_wanted_back() => {
+            return report(client, taken, CommandResult::Interrupted, work)
+                .await
+                .and(Err(exit));
+        }
+        Err(exit) => return Err(exit),
+    };
+    report(client, taken, result, work).await?;
+    messages::flush();
+    Ok(0)
+}
+
+fn request(client: &Client, work: &WorkArgs) -> TakeRequest {
+    let request = client.take(&work.queue).order(work.order).ttl(work.ttl);
+    let request = request.tolerates(work.tolerates.clone().unwrap_or_default());
+    match &work.selector {
+        Some(selector) => request.selector(selector.clone()),
+        None => request,
+    }
+}
+
+/// Waits for an item, also while no server answers.
+async fn next_item(request: TakeRequest, work: &WorkArgs) -> Result<ItemGuard, Exit> {
+    let end = work
+        .wait
+        .map_or(HostTime::MAX, |wait| clock::now().plus(wait));
+    let mut has_told = false;
+    loop {
+        let wait = end.since(clock::now());
+        let wait = wait.min(Duration::from_millis(WAIT_MS_MAX));
+        let error = match request.clone().wait(wait).acquire().await {
+            Ok(taken) => return Ok(taken),
+            Err(error) if clock::now() < end && may_pass(&error) => error,
+            Err(error) => return Err(not_acquired(&error)),
+        };
+        if error.is_no_service() && !std::mem::replace(&mut has_told, true) {
+            tell_of_outage(&error, &work.run.service).await;
+        }
+        clock::sleep(PAUSE).await;
+    }
+}
+
+/// Whether a later request may get an item without the help of an operator.
+fn may_pass(error: &Error) -> bool {
+    let is_late = matches!(error, Error::Failed(Failed::TooLate)) || error.is(codes::OVER);
+    is_late || error.is_no_service() || error.is(codes::NO_ITEM)
+}
+
+async fn tell_of_outage(error: &Error, service: &Service) {
+    let why = reach::why(&service.endpoints()).await;
+    eprintln!("tenure: the worker keeps trying, although {error}: {why}");
+}
+
+fn start_with(item: &ItemView) -> CommandStart {
+    let variables = [
+        ("ITEM_ID", item.id.to_string()),
+        ("ITEM_CHANNEL", channel_of(item)),
+        ("ITEM_ATTEMPT", item.attempts.to_string()),
+    ];
+    CommandStart {
+        environment: variables.map(|(name, it)| (name.to_owned(), it)).into(),
+        input: Some(item.data.to_vec()),
+    }
+}
+
+/// Reports the result of the command. Fails if the item was lost before.
+async fn report(
+    client: Client,
+    taken: ItemGuard,
+    result: CommandResult,
+    work: &WorkArgs,
+) -> Result<(), Exit> {
+    let (item, fence) = (taken.item().clone(), taken.fence());
+    let reported = match result {
+        CommandResult::Succeeded => taken.done().await,
+        CommandResult::Failed => taken.fail().await.map(|next| tell_of_failure(&item, next)),
+        CommandResult::Interrupted => taken.release().await.map(drop),
+    };
+    let (id, channel) = (item.id, item.channel);
+    let lost = match reported {
+        Ok(()) => None,
+        Err(error) if error.is_no_service() => {
+            eprintln!("tenure: no server has the result of item {id} yet: {error}");
+            // The client repeats the report as long as it runs.
+            let answered = async {
+                while client.inspect(channel.clone()).await.is_err() {
+                    clock::sleep(PAUSE).await;
+                }
+            };
+            if result != CommandResult::Interrupted {
+                clock::timeout(work.ttl, answered).await;
+            }
+            None
+        }
+        Err(error) if error.is(codes::NOT_HELD) => ended::how(&client, channel, fence).await,
+        Err(error) => return Err(error.into()),
+    };
+    take_leave(client).await;
+    let lost = lost.map(|how| format!("item {id} was lost before the command ended: {how}"));
+    lost.map_or(Ok(()), |why| Err(Exit::new(Code::Lost, why)))
+}
+
+fn tell_of_failure(item: &ItemView, next: Option<Duration>) {
+    let next = match next {
+        None => "it has no attempts left".to_owned(),
+        Some(Duration::ZERO) => "a push has replaced it".to_owned(),
+        Some(pause) => format!("the next one is in {}", at_most(millis(pause))),
+    };
+    let (id, channel, attempt) = (item.id, text(item.channel.to_string()), item.attempts);
+    eprintln!("tenure: item {id} of {channel} failed in attempt {attempt}; {next}");
+}

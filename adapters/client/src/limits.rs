@@ -1,0 +1,87 @@
+//! Limits: rules that allow a number of claims at once for each combination of values.
+
+use crate::error::Error;
+use crate::handle::Client;
+use crate::lock::LockRequest;
+use crate::questions::{Seen, seen};
+use tenure_core::client::Want;
+use tenure_core::machine::answer::Answer;
+use tenure_core::machine::key::Key;
+use tenure_core::node::input::{Ask, Query};
+use tenure_core::query::{Group, LimitQuery, LimitView, RowPage};
+use tenure_core::wire::client::ServerMessage;
+
+impl Client {
+    /// Begins a request for `permits` permits of each limit that applies to these pairs. The claim
+    /// gets all of them or none, and they last like a lock. [`LockRequest::limits`] takes them
+    /// together with locks.
+    ///
+    /// ```no_run
+    /// # use tenure_client::{Client, Error, Key};
+    /// # async fn example(client: Client) -> Result<(), Error> {
+    /// let pairs = Key::from_pair_list(r#"repo="web", user="ann""#)?;
+    /// let guard = client.limits(&pairs, 1).acquire().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn limits(&self, pairs: &Key, permits: u32) -> LockRequest {
+        self.request(pairs.limited(permits))
+    }
+
+    /// Adds a limit, or changes its maximum. Returns whether it is new. `None` counts without a
+    /// bound. With the name `LIMIT/OVERRIDE` it is an override, which counts instead of its limit
+    /// for claims that also have the pairs of `group`.
+    ///
+    /// # Errors
+    ///
+    /// The name has another group, or the group another name (`codes::LIMIT_CONFLICT`); the limit
+    /// of an override does not exist (`codes::NO_SUCH_LIMIT`); or no server answered.
+    pub async fn set_limit(
+        &self,
+        name: &str,
+        group: Group,
+        max: Option<u32>,
+    ) -> Result<bool, Error> {
+        let name = name.to_owned();
+        match self.decide(Ask::SetLimit { name, group, max }).await? {
+            Answer::LimitSet { is_new } => Ok(is_new),
+            _ => Err(Error::Confused),
+        }
+    }
+
+    /// Removes an override, or a limit with its overrides. Returns the number of those overrides.
+    ///
+    /// # Errors
+    ///
+    /// There is no such limit (`codes::NO_SUCH_LIMIT`), or no server answered.
+    pub async fn remove_limit(&self, name: &str) -> Result<u64, Error> {
+        let name = name.to_owned();
+        match self.decide(Ask::RemoveLimit { name }).await? {
+            Answer::LimitRemoved { overrides } => Ok(overrides),
+            _ => Err(Error::Confused),
+        }
+    }
+
+    /// A page of limits and overrides, with their use. Linearizable.
+    ///
+    /// # Errors
+    ///
+    /// The query names a limit that does not exist (`codes::NO_SUCH_LIMIT`), or no server answered.
+    pub async fn list_limits(&self, query: LimitQuery) -> Result<Seen<RowPage<LimitView>>, Error> {
+        seen!(self, Ask::Read(Query::Limits(query)), Limits)
+    }
+
+    /// The limits that apply to a claim with these pairs, each before its overrides, with the use
+    /// and the first holders for the values of this claim. Linearizable.
+    ///
+    /// # Errors
+    ///
+    /// More than 64 apply (`codes::QUOTA`), or no server answered.
+    pub async fn explain_limits(&self, pairs: Key) -> Result<Vec<LimitView>, Error> {
+        let query = LimitQuery {
+            pairs: Some(pairs),
+            ..LimitQuery::default()
+        };
+        Ok(self.list_limits(query).await?.value.rows)
+    }
+}

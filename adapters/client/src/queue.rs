@@ -1,0 +1,171 @@
+//! Work queues, as producers and operators use them.
+
+use crate::error::Error;
+use crate::handle::Client;
+use crate::questions::{Seen, seen};
+use bytes::Bytes;
+use std::time::Duration;
+use tenure_core::client::Want;
+use tenure_core::ids::ItemId;
+use tenure_core::limits::ATTEMPTS_DEFAULT;
+use tenure_core::machine::answer::Answer;
+use tenure_core::machine::key::Key;
+use tenure_core::node::input::{Ask, Query};
+use tenure_core::query::{ItemQuery, ItemState, ItemView, Paging, QueueView, RowPage};
+use tenure_core::wire::client::ServerMessage;
+use tenure_rt::clock::millis;
+
+/// A request to add an item to a work queue, to be completed by its methods.
+#[must_use = "the request is sent only by `send`"]
+#[derive(Clone, Debug)]
+pub struct PushRequest {
+    client: Client,
+    queue: String,
+    channel: Option<Key>,
+    data: Bytes,
+    replace: bool,
+    delay: Duration,
+    priority: u8,
+    attempts: u32,
+    retries_last: bool,
+}
+
+/// The result of a push.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct Pushed {
+    /// The item that has the data.
+    pub item: ItemId,
+    /// Whether an item that was in the channel got the data, instead of a new one.
+    pub replaced: bool,
+}
+
+impl PushRequest {
+    /// The pairs that name the item's channel. Workers get one item of a channel at a time, in the
+    /// order of the pushes. All items without pairs share one channel.
+    pub fn channel(mut self, pairs: Key) -> Self {
+        self.channel = Some(pairs);
+        self
+    }
+
+    /// Updates the last item of the channel instead of adding one. If a worker has that item, the
+    /// new one follows it, and the old one is not retried.
+    pub const fn replace(mut self) -> Self {
+        self.replace = true;
+        self
+    }
+
+    /// The time until the item joins its channel, at most a year.
+    pub const fn delay(mut self, delay: Duration) -> Self {
+        self.delay = delay;
+        self
+    }
+
+    /// The priority, from 0 to 9, for workers that ask for
+    /// [`ChannelOrder::Priority`](crate::ChannelOrder::Priority).
+    pub const fn priority(mut self, priority: u8) -> Self {
+        self.priority = priority;
+        self
+    }
+
+    /// The number of attempts after which the item is kept as failed. The default is 10. With 0 it
+    /// is retried without end.
+    pub const fn attempts(mut self, attempts: u32) -> Self {
+        self.attempts = attempts;
+        self
+    }
+
+    /// Retries the item after the others of its channel. By default they wait for it.
+    pub const fn retry_last(mut self) -> Self {
+        self.retries_last = true;
+        self
+    }
+
+    /// Adds the item.
+    ///
+    /// # Errors
+    ///
+    /// The queue is full (`codes::QUOTA`), a value is out of bounds, or no server answered.
+    pub async fn send(self) -> Result<Pushed, Error> {
+        let push = Ask::Push {
+            channel: Key::channel(&self.queue, self.channel.as_ref())?,
+            data: self.data,
+            replace: self.replace,
+            delay_ms: millis(self.delay),
+            priority: self.priority,
+            attempts: self.attempts,
+            retries_last: self.retries_last,
+        };
+        match self.client.decide(push).await? {
+            Answer::Pushed { item, replaced } => Ok(Pushed { item, replaced }),
+            _ => Err(Error::Confused),
+        }
+    }
+}
+
+impl Client {
+    /// Begins a request to add an item of at most 16 KiB to a work queue. Set its options, then
+    /// call [`PushRequest::send`].
+    pub fn push(&self, queue: &str, data: impl Into<Bytes>) -> PushRequest {
+        PushRequest {
+            client: self.clone(),
+            queue: queue.to_owned(),
+            channel: None,
+            data: data.into(),
+            replace: false,
+            delay: Duration::ZERO,
+            priority: 0,
+            attempts: ATTEMPTS_DEFAULT,
+            retries_last: false,
+        }
+    }
+
+    /// A page of the work queues that have items. Linearizable.
+    ///
+    /// # Errors
+    ///
+    /// No server answered.
+    pub async fn list_queues(&self, paging: Paging) -> Result<Seen<RowPage<QueueView>>, Error> {
+        seen!(self, Ask::Read(Query::Queues(paging)), Queues)
+    }
+
+    /// A page of the items of a work queue: all, or those in one state. Linearizable.
+    ///
+    /// # Errors
+    ///
+    /// A queue cannot have this name, or no server answered.
+    pub async fn list_items(
+        &self,
+        queue: &str,
+        state: Option<ItemState>,
+        paging: Paging,
+    ) -> Result<Seen<RowPage<ItemView>>, Error> {
+        let query = ItemQuery {
+            queue: Key::channel(queue, None)?,
+            state,
+            paging,
+        };
+        seen!(self, Ask::Read(Query::Items(query)), Items)
+    }
+
+    /// Lets a failed or delayed item wait for a worker at once, with all of its attempts.
+    ///
+    /// # Errors
+    ///
+    /// There is no such item (`codes::NO_SUCH_ITEM`), a worker has it (`codes::ITEM_TAKEN`), or no
+    /// server answered.
+    pub async fn retry_item(&self, queue: &str, item: ItemId) -> Result<(), Error> {
+        let queue = Key::channel(queue, None)?;
+        self.decide(Ask::RetryItem { queue, item }).await.map(drop)
+    }
+
+    /// Removes an item.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`Self::retry_item`].
+    pub async fn drop_item(&self, queue: &str, item: ItemId) -> Result<(), Error> {
+        let queue = Key::channel(queue, None)?;
+        self.decide(Ask::DropItem { queue, item }).await.map(drop)
+    }
+}
