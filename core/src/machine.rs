@@ -69,6 +69,7 @@ mod force;
 mod history;
 mod hold;
 mod holder_counts;
+pub mod identifier;
 mod index;
 mod indirect;
 pub mod key;

@@ -32,6 +32,7 @@ mod handle;
 mod key_file;
 mod limits;
 mod lock;
+mod measuring;
 mod options;
 mod questions;
 mod queue;

@@ -24,6 +24,7 @@ mod convert;
 mod doubt;
 mod elsewhere;
 mod later;
+mod nearest;
 mod reenter;
 mod resume;
 mod retries;
@@ -268,6 +269,7 @@ fn decided(answer: Answer, token: Option<Token>) -> Reply {
         token,
         slot: Slot::new(9),
         unheard: None,
+        item: None,
     }
 }
 
