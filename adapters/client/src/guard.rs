@@ -12,7 +12,7 @@ use tenure_core::client::{Loss, News, Want};
 use tenure_core::ids::{Fence, Slot, TicketId, Version};
 use tenure_core::machine::answer::{Answer, Grant};
 use tenure_core::machine::command::{Mode, Write};
-use tenure_core::machine::key::{Key, KeyKind};
+use tenure_core::machine::key::Key;
 use tenure_core::machine::parts::Parts;
 use tenure_core::node::input::{Ask, Proof, Token, Verify};
 use tenure_core::query::{Claim, EventId, Scope, Transition, What};
@@ -231,12 +231,9 @@ impl Guard {
     /// The lock is not held any more, the quota of the zone for written data is used up, or no
     /// server answered.
     pub async fn write(&self, value: impl Into<Bytes> + Send) -> Result<Version, Error> {
-        // The pairs of a claim for limits may precede its locks.
-        let mut keys = self.grant.parts.iter().map(|part| &part.key);
-        let lock = keys.find(|key| key.kind() != KeyKind::Limited);
         let write = Write {
             value: Some(value.into()),
-            ..Write::on(lock.unwrap_or(self.grant.key()).clone())
+            ..Write::on(self.grant.key().clone())
         };
         self.client.write_as(write, Some(self.proof())).await
     }

@@ -13,13 +13,13 @@ pub(crate) const ADVANCED: &str = "Advanced";
 
 /// The arguments of `lock` and `acquire`.
 #[derive(Debug, Args)]
-#[command(group = ArgGroup::new("of_names").args(["shared", "mode", "permits", "value", "overlap"]).multiple(true).requires("names"))]
+#[command(group = ArgGroup::new("of_names").args(["shared", "mode", "permits", "overlap"]).multiple(true).requires("names"))]
 pub(crate) struct ClaimArgs {
     /// Name of the lock, such as deploy/prod or '{env="prod", shard=5u8}'. Of several locks it takes all or none.
     #[arg(value_name = "NAME", required_unless_present = "limits", value_parser = name)]
     pub(crate) names: Vec<Key>,
     /// Take a permit of each limit that applies to these pairs, such as 'repo="web", user="ann"'. See `tenure limit`.
-    #[arg(long, value_name = "PAIRS", value_parser = pairs, conflicts_with = "or")]
+    #[arg(long, value_name = "PAIRS", value_parser = pairs, conflicts_with_all = ["or", "value"])]
     pub(crate) limits: Option<Key>,
     /// Take N permits of each limit, instead of one.
     #[arg(long, value_name = "N", default_value_t = 1, hide_default_value = true, requires = "limits",

@@ -342,7 +342,7 @@ impl<'a> Wrapper<'a> {
                 },
                 signal = self.signals.heard() => {
                     self.note(signal);
-                    if began.elapsed() > RELEASE_PATIENCE {
+                    if self.stopped_by.is_some() && began.elapsed() > RELEASE_PATIENCE {
                         break;
                     }
                 }
