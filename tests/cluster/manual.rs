@@ -64,9 +64,11 @@ struct Shell {
 impl Shell {
     fn new() -> Self {
         let folder = tempfile::tempdir().expect("there is room");
-        let script = folder.path().join("deploy.sh");
-        fs::write(&script, "#!/bin/sh\n").expect("there is room");
-        fs::set_permissions(script, fs::Permissions::from_mode(0o755)).expect("it is there");
+        for name in ["deploy.sh", "build.sh", "resize.sh", "apply.sh"] {
+            let script = folder.path().join(name);
+            fs::write(&script, format!("#!/bin/sh\ncat >>{name}.input\n")).expect("there is room");
+            fs::set_permissions(script, fs::Permissions::from_mode(0o755)).expect("it is there");
+        }
         let mut shell = Self {
             servers: Vec::new(),
             folder,
@@ -141,6 +143,8 @@ impl Shell {
                 self.exports = format!("{line}\n");
             } else if line.starts_with("tenure serve ") {
                 self.serve(line);
+            } else if let Some(job) = line.strip_suffix(" &") {
+                self.serve(job);
             } else if line.starts_with("tenure login ") {
                 self.run(&format!("echo tnr_5f0c…_20cd… | {line}"), next);
             } else {
@@ -164,6 +168,13 @@ impl Shell {
         if line.starts_with("tenure user add ") {
             self.set("tnr_5f0c…_20cd…", said.trim());
         }
+        if let Some(example) = next.strip_prefix("Pushed item ") {
+            let item = said.replace("Pushed item ", "");
+            self.set(
+                example.trim_end_matches('.'),
+                item.trim_end_matches(['.', '\n']),
+            );
+        }
         let joins = said
             .lines()
             .filter(|line| line.starts_with("tenure serve --join"));
@@ -181,7 +192,7 @@ fn every_example_with_the_command_line_runs() {
             "ip link set lo up && for n in 1 2 3; do ip addr add 10.0.0.$n/24 dev lo; done";
         Shell::new().run(addresses, "");
         let mut ran = BTreeSet::from([Shell::new().follow("ci$ tenure login")]);
-        for story in [security, rotation, growing, operating] {
+        for story in [security, rotation, growing, operating, limits, queues] {
             ran.extend(story(&mut Shell::new()));
         }
         let mut others = blocks();
@@ -207,6 +218,30 @@ fn rotation(shell: &mut Shell) -> Vec<String> {
     shell.serve("tenure serve --bootstrap --listen 10.0.0.1:7600 --data data");
     shell.run("tenure user add ci --allow 'lock deploy/*' --root data", "");
     vec![shell.follow("token-key --swap")]
+}
+
+fn limits(shell: &mut Shell) -> Vec<String> {
+    shell.serve("tenure serve --dev");
+    let first = shell.follow("limit override per-repo");
+    let explained = block("$ tenure explain --limits");
+    let printed = shell.run(commands(&explained)[0].0, "");
+    assert!(explained.contains(&printed), "{printed}");
+    let others = ["$ tenure explain --limits", "limit add mails"].map(|with| shell.follow(with));
+    [&[first][..], &others].concat()
+}
+
+fn queues(shell: &mut Shell) -> Vec<String> {
+    shell.serve("tenure serve --dev");
+    let blocks = [
+        "push thumbnails",
+        "push mails",
+        "push deploys",
+        "limit rm deploys",
+    ];
+    let ran = blocks.map(|with| shell.follow(with)).to_vec();
+    shell.run("grep 200 resize.sh.input && grep 640 resize.sh.input", "");
+    assert_eq!(shell.run("cat apply.sh.input", ""), "replicas=3");
+    ran
 }
 
 /// Both files come from the page's example, as its comments say.
