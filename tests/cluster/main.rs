@@ -3,6 +3,7 @@
 
 mod attached;
 mod certificates;
+mod controller;
 mod crowd;
 mod cut;
 mod dev;
@@ -16,6 +17,7 @@ mod found;
 mod gone;
 mod grow;
 mod kill;
+mod limited;
 mod load;
 mod manual;
 mod metrics;

@@ -14,3 +14,4 @@ mod secured;
 mod service;
 mod store;
 mod stored;
+mod unready;

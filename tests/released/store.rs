@@ -5,6 +5,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
+use std::fs::File;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::process::Command;
@@ -41,6 +42,15 @@ impl Store {
             told,
             opened: Instant::now(),
         }
+    }
+
+    /// Unpacks the cluster of three. Its members look for each other at their old addresses, so only
+    /// one test on a machine may run them: the one that has the returned file open.
+    pub(crate) fn open_three() -> (File, Self) {
+        let lock = File::create(std::env::temp_dir().join("tenure-released-three"));
+        let lock = lock.expect("a file can be made");
+        lock.lock().expect("it can be locked");
+        (lock, Self::open("three"))
     }
 
     /// The time since the copy was unpacked. No more agreed time has passed since the data was
@@ -143,12 +153,16 @@ impl Server {
         self.say(method, target, headers, "")
     }
 
+    /// The address for native clients.
+    pub(crate) const fn native(&self) -> SocketAddr {
+        SocketAddr::new(self.address.ip(), self.address.port() + 1)
+    }
+
     /// The machine-readable output of a command, as a list of its lines.
     pub(crate) fn printed(&self, command: &str) -> Value {
-        let native = SocketAddr::new(self.address.ip(), self.address.port() + 1);
         let output = Command::new(tenure())
             .args(command.split(' '))
-            .args(["-o", "json", "--endpoints", &native.to_string()])
+            .args(["-o", "json", "--endpoints", &self.native().to_string()])
             .output()
             .expect("it runs");
         assert!(output.status.success(), "{command}: {output:?}");

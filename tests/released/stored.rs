@@ -5,7 +5,6 @@ use crate::clients;
 use crate::same::assert_says;
 use crate::store::{Server, Store};
 use serde_json::Value;
-use std::fs::File;
 use std::time::Duration;
 use tenure_tests::loopback::own_address;
 
@@ -42,12 +41,7 @@ fn the_state_goes_on_from_a_snapshot_of_today() {
 
 #[test]
 fn three_members_open() {
-    let lock = std::env::temp_dir().join("tenure-released-three");
-    // The members look for each other at their old addresses, so only one such test may run on a
-    // machine.
-    let lock = File::create(lock).expect("a file can be made");
-    lock.lock().expect("it can be locked");
-    let store = Store::open("three");
+    let (_addresses, store) = Store::open_three();
     let start = || [1, 2, 3].map(|member| Server::member(&store, member));
     let servers = start().map(Server::ready);
     for server in &servers {

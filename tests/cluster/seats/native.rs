@@ -369,6 +369,7 @@ fn ended(key: &str, answered: Answered, is_placed: bool, sent: Instant) -> Ended
             answer: Answer::Granted(grant),
             token: Some(token),
             slot,
+            item: _,
         } => Ended::Granted(Grant {
             key: key.to_owned(),
             fence: grant.fence.get(),

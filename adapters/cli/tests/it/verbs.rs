@@ -12,6 +12,8 @@ use tempfile::TempDir;
 pub(crate) struct Service {
     pub(crate) server: Running,
     pub(crate) endpoint: String,
+    /// The port for HTTP.
+    port: u16,
     folder: TempDir,
 }
 
@@ -19,22 +21,35 @@ impl Service {
     pub(crate) fn start() -> Self {
         let folder = tempfile::tempdir().expect("there is room");
         let port = free_ports();
-        let data = folder.path().join("data");
-        let (data, base) = (data.to_str().expect("it is text"), port.to_string());
-        let mut server = Running::start(&["serve", "--dev", "--data", data, "--port", &base]);
-        server.line_with("one development server");
         Self {
-            server,
+            server: Self::serve(&folder, port),
             endpoint: format!("127.0.0.1:{}", port + 1),
+            port,
             folder,
         }
     }
 
+    fn serve(folder: &TempDir, port: u16) -> Running {
+        let data = folder.path().join("data");
+        let (data, base) = (data.to_str().expect("it is text"), port.to_string());
+        let mut server = Running::start(&["serve", "--dev", "--data", data, "--port", &base]);
+        server.line_with("one development server");
+        server
+    }
+
+    pub(crate) fn kill_server(&mut self) {
+        self.server.child.kill().expect("it runs");
+        self.server.child.wait().expect("it is a child");
+    }
+
+    /// Starts the server again, with its data and addresses.
+    pub(crate) fn start_server(&mut self) {
+        self.server = Self::serve(&self.folder, self.port);
+    }
+
     /// The address for HTTP.
     pub(crate) fn http(&self) -> String {
-        let (host, port) = self.endpoint.split_once(':').expect("it has a port");
-        let port: u16 = port.parse().expect("it is a number");
-        format!("{host}:{}", port - 1)
+        format!("127.0.0.1:{}", self.port)
     }
 
     pub(crate) fn command(&self, words: &[&str]) -> Command {
@@ -327,6 +342,7 @@ fn a_transfer_says_who_leads() {
     let service = Service {
         server,
         endpoint: format!("127.0.0.1:{}", port + 1),
+        port,
         folder,
     };
     for to in ["2", "3", "1"] {

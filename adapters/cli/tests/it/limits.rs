@@ -1,0 +1,139 @@
+//! `limit`, and claims with `--limits`.
+
+use crate::run::assert_fails;
+use crate::verbs::{Service, start_locked, token_of, wait_until};
+use serde_json::{Value, json};
+
+/// The words of a line. None of them has a space.
+pub(crate) fn words(line: &str) -> Vec<&str> {
+    line.split(' ').collect()
+}
+
+impl Service {
+    /// The output of a command line, which must succeed.
+    pub(crate) fn line(&self, line: &str) -> String {
+        self.good(&words(line))
+    }
+
+    /// The JSON values that a command line prints.
+    pub(crate) fn values(&self, line: &str) -> Vec<Value> {
+        let printed = self.line(&format!("{line} -o json"));
+        let values = printed.lines().map(serde_json::from_str);
+        values.collect::<Result<_, _>>().expect("it is JSON")
+    }
+
+    /// Checks that a command line fails with this code and message.
+    pub(crate) fn fails(&self, line: &str, code: i32, message: &str) {
+        let output = self.run(&words(line));
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(code), "{line}: {errors}");
+        assert!(errors.contains(message), "{line}: {errors}");
+    }
+}
+
+#[test]
+fn a_limit_counts_each_value_and_an_override_replaces_it() {
+    let service = Service::start();
+    service.line(r#"acquire --limits repo="old" --ttl 1h"#);
+    let added = service.line("limit add per-repo --group repo --max 1");
+    assert!(
+        added.contains("at most 1 at once") && added.contains("uncounted: 1"),
+        "{added}"
+    );
+    service.line(r#"acquire --limits repo="api" --ttl 1h --holder ann"#);
+    let full = service.run(&words(r#"acquire --limits repo="api""#));
+    assert_fails(&full, 73, &["limit per-repo allows 1", "ann"]);
+    service.fails(r#"lock --limits repo="api" -w 50ms -- true"#, 124, "");
+
+    service.line(r#"limit override per-repo repo="web" --max 5"#);
+    service.line(r#"acquire --limits repo="web" --limit-permits 3 --ttl 1h --holder bob"#);
+    let explained = service.values(r#"explain --limits repo="web""#).remove(0);
+    let [limit, replacing] = [0, 1].map(|at| &explained["limits"][at]);
+    assert_eq!(explained["would"], "get");
+    assert_eq!(limit["replaced_by"], json!(["per-repo/web"]));
+    assert_eq!(replacing["room"], 2);
+    assert_eq!(replacing["holders"][0]["holder"], "bob");
+    let table = service.line(r#"explain --limits repo="web""#);
+    assert!(
+        table.contains("(replaced by per-repo/web)") && table.contains("bob"),
+        "{table}"
+    );
+    service.fails(
+        r#"explain --limits repo="web" --limit-permits 3"#,
+        1,
+        "per-repo/web",
+    );
+    assert!(
+        service
+            .line(r#"explain --limits a="b""#)
+            .starts_with("No limit applies")
+    );
+
+    service.line("limit add per-repo --group repo --max None");
+    let rows = service.values("limit ls");
+    let rows = rows
+        .iter()
+        .map(|row| json!([row["limit"], row["max"], row["used"]]));
+    let wanted = json!([["per-repo", null, 1], ["per-repo/web", 5, 3]]);
+    assert_eq!(rows.collect::<Value>(), wanted);
+    service.fails(
+        "limit add other --group repo --max 1",
+        1,
+        "per-repo has this group",
+    );
+    service.fails(r#"limit override per-repo user="web" --max 1"#, 1, "--name");
+    service.line(r#"limit override per-repo user="web" --max 0 --name banned"#);
+    service.fails(
+        r#"lock --limits repo="x",user="web" -- true"#,
+        73,
+        "allows 0",
+    );
+    assert!(service.line("limit rm per-repo").contains("overrides: 2"));
+    service.fails("limit rm per-repo", 1, "no such limit");
+}
+
+#[test]
+fn a_claim_gets_its_locks_and_permits_together() {
+    let service = Service::start();
+    service.line("limit add per-repo --group repo --max 1");
+    let token = token_of(&service.line("acquire deploy --ttl 1h -o json"));
+    service.fails(r#"acquire deploy --limits repo="web""#, 73, "");
+    let claim = words(r#"lock deploy --limits repo="web""#);
+    let mut waiting = start_locked(&service, &claim, "exit 5");
+    wait_until("it waits", || service.line("show deploy").contains("1st"));
+    assert_eq!(service.values("limit ls")[0]["used"], 0);
+    service.good(&["release", "deploy", "--token", &token]);
+    assert_eq!(waiting.wait().expect("it is a child").code(), Some(5));
+
+    let grant = service
+        .values(r#"acquire deploy --limits repo="web""#)
+        .remove(0);
+    let [name, token] = ["lock", "token"].map(|it| grant[it].as_str().expect("it is text"));
+    assert_eq!(service.values("limit ls")[0]["used"], 1);
+    service.good(&["release", name, "--token", token]);
+    assert_eq!(service.values("limit ls")[0]["used"], 0);
+}
+
+#[test]
+fn wrong_arguments_get_a_message_that_shows_the_right_ones() {
+    let service = Service::start();
+    for (line, message) in [
+        ("lock --limits repo=web -- true", r#"write 'repo="web"'"#),
+        ("limit override a repo=web --max 1", r#"write 'repo="web"'"#),
+        ("limit add a/b --group repo --max 1", "a name must have"),
+        ("limit add a --group repo --max many", "or none"),
+        (r#"acquire --limits a="b" --permits 2/5"#, "<NAME>"),
+        ("acquire a --limit-permits 2", "--limits"),
+        (r#"acquire a --limits a="b" --value c"#, "--value"),
+        ("push jobs name=cart", r#"write 'name="cart"'"#),
+        ("push jobs --attempts 0", "or none"),
+        ("push jobs --data @/dev/zero", "16 KiB"),
+        ("push jobs --data @missing", "--data @missing"),
+        ("work jobs --selector a=b -- true", r#"write 'a="b"'"#),
+        ("work jobs --ttl none -- true", "needs a time"),
+        ("work jobs", "tenure work deploys --"),
+        ("items --failed", "<QUEUE>"),
+    ] {
+        service.fails(line, 2, message);
+    }
+}

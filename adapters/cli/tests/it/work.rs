@@ -1,0 +1,186 @@
+//! `push`, `work` and `items`.
+
+use crate::limits::words;
+use crate::run::{Running, signal, signal_group};
+use crate::verbs::{Service, is_alive, wait_until};
+use serde_json::{Value, json};
+use std::fs::{self, File};
+use std::os::unix::process::CommandExt as _;
+use std::process::Stdio;
+
+/// A script that prints its process number, and runs until it is ended.
+const ENDLESS: &str = "echo began $$; exec sleep 600";
+
+/// Starts a worker in a process group of its own.
+fn worker(service: &Service, line: &str, script: &str) -> Running {
+    let mut command = service.command(&words(line));
+    command.args(["--", "sh", "-c", script]).process_group(0);
+    Running::run(command.stderr(Stdio::null()))
+}
+
+/// The state and the attempts of each item of the queue `jobs`.
+fn states(service: &Service) -> Value {
+    let items = service.values("items jobs").into_iter();
+    items
+        .map(|item| json!([item["state"], item["attempts"]]))
+        .collect()
+}
+
+#[test]
+fn a_worker_gets_the_items_in_order_with_their_data() {
+    let service = Service::start();
+    let first = service.values(r#"push jobs name="a" --data old"#).remove(0);
+    let replaced = service.line(r#"push jobs name="a" --data one --replace"#);
+    assert!(replaced.starts_with("Replaced"), "{replaced}");
+    service.line(r#"push jobs name="b" --data two"#);
+    service.line(r#"push jobs name="c" --data urgent --priority 9"#);
+    service.line(r#"push jobs name="d" --data later --delay 1h"#);
+    assert_eq!(service.values("items")[0]["depth"], 4);
+    assert!(service.line("top").contains("\njobs   4 "));
+    assert_eq!(
+        service.values(r#"items jobs --selector name="b""#)[0]["data"],
+        "two"
+    );
+    assert_eq!(
+        service.line("work jobs --once --order priority -- cat"),
+        "urgent"
+    );
+
+    let script = "echo $(cat) $ITEM_ID $ITEM_CHANNEL $ITEM_ATTEMPT; \
+                  $0 verify \"$LOCK_NAME\" --fence $LOCK_FENCE >&2";
+    let mut drain = service.command(&words("work jobs --wait 0s -- sh -c"));
+    let drained = drain.args([script, env!("CARGO_BIN_EXE_tenure")]).output();
+    let drained = drained.expect("it runs");
+    let printed = String::from_utf8_lossy(&drained.stdout);
+    let id = first["item"].as_str().expect("it is text");
+    assert!(
+        printed.starts_with(&format!("one {id} {{name=\"a\"}} 1\ntwo ")),
+        "{drained:?}"
+    );
+    assert_eq!(drained.status.code(), Some(73));
+    assert_eq!(states(&service), json!([["delayed", 0]]));
+    service.fails("work jobs --once --wait 50ms -- true", 73, "no item");
+}
+
+#[test]
+fn data_of_any_bytes_arrives_and_need_not_be_read() {
+    let service = Service::start();
+    let (file, data) = (
+        service.file("bytes"),
+        Vec::from_iter((0..=255).cycle().take(16 << 10)),
+    );
+    fs::write(&file, &data).expect("there is room");
+    service.line(&format!("push jobs --data @{file}"));
+    let mut push = service.command(&words("push jobs --data @-"));
+    let pushed = push.stdin(File::open(&file).expect("it is there")).output();
+    assert!(pushed.expect("it runs").status.success());
+    service.line("work jobs --once -- true");
+    assert_eq!(service.run(&words("work jobs --once -- cat")).stdout, data);
+    assert_eq!(states(&service), json!([]));
+}
+
+#[test]
+fn a_failed_item_is_retried_and_then_kept_for_an_operator() {
+    let service = Service::start();
+    let item = service.values("push jobs --attempts 2").remove(0);
+    let id = item["item"].as_str().expect("it is text");
+    service.fails("work jobs -- ./missing", 127, "./missing");
+    assert_eq!(states(&service), json!([["waiting", 0]]));
+    service.fails("work jobs --once -- false", 1, "the next one is in 1 s");
+    service.fails("work jobs --once -- false", 1, "no attempts left");
+    service.line("push jobs --delay 1h");
+    assert_eq!(service.values("items jobs --failed").len(), 1);
+    service.line(&format!("items jobs --retry {id}"));
+    assert_eq!(states(&service), json!([["waiting", 0], ["delayed", 0]]));
+    service.line(&format!("items jobs --drop {id}"));
+    service.fails(&format!("items jobs --drop {id}"), 1, "no such item");
+}
+
+#[test]
+fn selectors_taints_and_limits_keep_items_from_a_worker() {
+    let service = Service::start();
+    service.line(r#"push jobs name="a" --data first"#);
+    service.fails(
+        r#"work jobs -w 0s --selector name="b" -- cat"#,
+        73,
+        "no item",
+    );
+    service.line(r#"write {_queue="jobs",name="a"} --taints slow="yes""#);
+    service.fails("work jobs -w 0s -- cat", 73, "no item");
+    service.line(r#"limit add pause --group _queue="jobs" --max 0"#);
+    let mut tolerant = worker(&service, r#"work jobs --tolerates slow="yes""#, "cat; echo");
+    wait_until("it waits", || service.values("items")[0]["workers"] == 1);
+    assert_eq!(states(&service), json!([["waiting", 0]]));
+    service.line("limit rm pause");
+    tolerant.line_with("first");
+    assert!(tolerant.stop());
+}
+
+#[test]
+fn a_worker_that_is_asked_to_end_puts_its_item_back_and_takes_no_other() {
+    let service = Service::start();
+    service.line(r#"push jobs name="a""#);
+    service.line(r#"push jobs name="b""#);
+    for send in [signal, signal_group] {
+        let mut worker = worker(&service, "work jobs", ENDLESS);
+        worker.line_with("began");
+        send("-TERM", worker.child.id());
+        assert!(worker.child.wait().expect("it is a child").success());
+        assert_eq!(states(&service), json!([["waiting", 0], ["waiting", 0]]));
+    }
+    let finishes = "trap 'exit 0' TERM; echo began; while :; do sleep 0.01; done";
+    let mut worker = worker(&service, "work jobs", finishes);
+    worker.line_with("began");
+    assert!(worker.stop());
+    assert_eq!(states(&service), json!([["waiting", 0]]));
+}
+
+#[test]
+fn a_lost_item_and_a_killed_worker_end_the_command_and_count_as_attempts() {
+    let service = Service::start();
+    service.line("push jobs --attempts 2");
+    let mut worker = worker(&service, "work jobs", ENDLESS);
+    let first = worker.line_with("began").replace("began ", "");
+    let fence = &service.values("items jobs")[0]["fence"];
+    service.line(&format!(
+        r#"force-unlock {{_queue="jobs"}} --fence {fence} --reason test"#
+    ));
+    let second = worker.line_with("began").replace("began ", "");
+    assert!(!is_alive(&first));
+    signal("-KILL", worker.child.id());
+    wait_until("it has failed", || {
+        states(&service) == json!([["failed", 2]])
+    });
+    assert!(!is_alive(&second));
+}
+
+#[test]
+fn a_worker_outlasts_a_restart_of_the_server() {
+    let mut service = Service::start();
+    let go = service.file("go");
+    let script = format!("echo began $(cat); until [ -e {go} ]; do sleep 0.01; done");
+    let mut command = service.command(&words("work jobs --patience 1s --ttl 5m -- sh -c"));
+    let log = service.file("log");
+    let errors = File::create(&log).expect("there is room");
+    let has_said = |text| fs::read_to_string(&log).is_ok_and(|all| all.contains(text));
+    service.kill_server();
+    let mut worker = Running::run(command.arg(script).stderr(errors));
+    wait_until("it finds no server", || has_said("keeps trying"));
+    service.start_server();
+    service.line("push jobs --data one");
+    worker.line_with("began one");
+
+    service.kill_server();
+    fs::write(&go, "").expect("there is room");
+    wait_until("its report waits", || has_said("no server has the result"));
+    service.start_server();
+    wait_until("it is done", || states(&service) == json!([]));
+
+    service.line("push jobs --delay 1h");
+    wait_until("it waits", || service.values("items")[0]["workers"] == 1);
+    service.kill_server();
+    service.start_server();
+    service.line("push jobs --data two");
+    assert_eq!(worker.line_with("began"), "began two");
+    assert!(worker.stop());
+}
