@@ -192,7 +192,8 @@ fn every_example_with_the_command_line_runs() {
             "ip link set lo up && for n in 1 2 3; do ip addr add 10.0.0.$n/24 dev lo; done";
         Shell::new().run(addresses, "");
         let mut ran = BTreeSet::from([Shell::new().follow("ci$ tenure login")]);
-        for story in [security, rotation, growing, operating, limits, queues] {
+        // `operating` is last, because its servers are children of a process and end after it.
+        for story in [security, rotation, growing, limits, queues, operating] {
             ran.extend(story(&mut Shell::new()));
         }
         let mut others = blocks();
