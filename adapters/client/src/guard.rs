@@ -249,15 +249,19 @@ impl Guard {
     }
 
     /// Releases one entry of the grant, or `all`.
-    async fn give_back(mut self, all: bool) -> Result<bool, Error> {
+    async fn give_back(self, all: bool) -> Result<bool, Error> {
         let proof = self.proof();
-        let want = Want::Ask(Ask::Release { proof, all });
-        let asked = self.client.ask(want).await?;
-        self.held = false; // before that, dropping the guard releases it
-        match asked.end().await?.decided()? {
+        match self.end_by(Ask::Release { proof, all }).await? {
             Answer::Released { already, .. } => Ok(already),
             _ => Err(Error::Confused),
         }
+    }
+
+    /// Sends a request that gives the grant back.
+    pub(crate) async fn end_by(mut self, ask: Ask) -> Result<Answer, Error> {
+        let asked = self.client.ask(Want::Ask(ask)).await?;
+        self.held = false; // before that, dropping the guard releases it
+        asked.end().await?.decided()
     }
 
     /// Gives the lock to the waiting client with this ticket, ahead of the queue, so that no other
