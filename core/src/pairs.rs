@@ -3,6 +3,9 @@
 
 use alloc::vec::Vec;
 
+/// The name of the pair that names a work queue.
+pub const QUEUE_NAME: &str = "_queue";
+
 /// The tag of a string.
 pub(crate) const STRING: u8 = 11;
 /// The tag of a byte string.

@@ -52,6 +52,8 @@ pub(crate) enum DriverMessage {
     Abandon(CallId),
     /// A guard was dropped, or the caller of a claim went away before it got the grant.
     Release(Fence),
+    /// The guard of an item was dropped: this request reports the attempt as failed.
+    Fail(Fence, Box<Ask>),
     /// An event reports a change of this grant, so the client checks it.
     Check(Fence),
     Forget(Fence),
@@ -364,6 +366,7 @@ impl Driver {
                 self.take(Input::Abandon { call });
             }
             DriverMessage::Release(fence) => self.release(fence),
+            DriverMessage::Fail(fence, ask) => self.end(fence, Want::Ask(*ask)),
             DriverMessage::Check(fence) => self.take(Input::Check { fence }),
             DriverMessage::Forget(fence) => {
                 self.take(Input::Forget { fence });
@@ -383,8 +386,12 @@ impl Driver {
 
     /// Releases a grant whose guards are gone.
     fn release(&mut self, fence: Fence) {
+        self.end(fence, Want::Release { fence });
+    }
+
+    fn end(&mut self, fence: Fence, by: Want) {
         if !self.is_away && self.client.belief(fence).is_some() {
-            self.own_call(Want::Release { fence });
+            self.own_call(by);
         }
         self.forget(fence);
     }

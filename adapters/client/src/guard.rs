@@ -12,7 +12,7 @@ use tenure_core::client::{Loss, News, Want};
 use tenure_core::ids::{Fence, Slot, TicketId, Version};
 use tenure_core::machine::answer::{Answer, Grant};
 use tenure_core::machine::command::{Mode, Write};
-use tenure_core::machine::key::Key;
+use tenure_core::machine::key::{Key, KeyKind};
 use tenure_core::machine::parts::Parts;
 use tenure_core::node::input::{Ask, Proof, Token, Verify};
 use tenure_core::query::{Claim, EventId, Scope, Transition, What};
@@ -374,8 +374,14 @@ pub struct NotTransferred {
 impl Drop for Guard {
     fn drop(&mut self) {
         if self.held && !matches!(self.news(), News::Lost(_)) {
-            self.client
-                .mention(DriverMessage::Release(self.grant.fence));
+            // A release would retry an item at once and for ever, if its worker always gives up.
+            self.client.mention(match self.grant.key().kind() {
+                KeyKind::Channel => {
+                    let proof = self.proof();
+                    DriverMessage::Fail(self.grant.fence, Box::new(Ask::FailAttempt { proof }))
+                }
+                _ => DriverMessage::Release(self.grant.fence),
+            });
         }
     }
 }

@@ -103,9 +103,9 @@ impl TakeRequest {
 }
 
 /// An item that this program works on. It dereferences to the [`Guard`] of the item's channel,
-/// which has the fence and reports a loss. A loss counts as a failed attempt. Dropping the guard
-/// puts the item back at once, and counts no attempt.
-#[must_use = "the item is put back when this is dropped"]
+/// which has the fence and reports a loss. A loss counts as a failed attempt, and so does dropping
+/// the guard, or a future of its methods before that has sent its request.
+#[must_use = "the attempt fails when this is dropped"]
 #[derive(Debug)]
 pub struct ItemGuard {
     guard: Guard,
@@ -143,8 +143,7 @@ impl ItemGuard {
         }
     }
 
-    /// Puts the item back like dropping the guard, and waits for the answer. Returns whether the
-    /// item was lost before.
+    /// Puts the item back at once, and counts no attempt. Returns whether the item was lost before.
     ///
     /// # Errors
     ///

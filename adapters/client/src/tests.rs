@@ -16,6 +16,7 @@ use tenure_rt::{block_on, clock, spawn};
 mod api_key;
 mod claims;
 mod convert;
+mod items;
 mod nearest;
 mod operators;
 mod resume;

@@ -7,7 +7,7 @@
 use super::ChangeConflict;
 use crate::ids::ZoneId;
 use crate::limits::{API_KEYS_MAX, LOCK_PATTERN_BYTES_MAX, PRINCIPAL_BYTES_MAX, RULES_MAX};
-use crate::pairs::RawPair;
+use crate::pairs::{QUEUE_NAME, RawPair};
 use crate::time::ClusterTime;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -125,7 +125,8 @@ pub enum Locks {
     Under(Vec<u8>),
     /// The lock with these canonical bytes.
     One(Vec<u8>),
-    /// The locks that have all pairs in these canonical bytes, and any others.
+    /// The locks that have all pairs in these canonical bytes, and any others. A lock of a work queue
+    /// is among them only if they name the queue: a right to `{repo="web", *}` is none to push items.
     With(Vec<u8>),
 }
 
@@ -135,7 +136,11 @@ impl Locks {
             Self::All => true,
             Self::Under(beginning) => lock.starts_with(beginning),
             Self::One(one) => lock == one,
-            Self::With(pairs) => RawPair::all(pairs).all(|pair| pair.is_in(lock)),
+            Self::With(pairs) => {
+                let queue = QUEUE_NAME.as_bytes();
+                RawPair::all(pairs).all(|pair| pair.is_in(lock))
+                    && (self.names(queue) || RawPair::named(lock, queue).is_none())
+            }
         }
     }
 

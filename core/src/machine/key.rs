@@ -25,6 +25,7 @@ use bytes::Bytes;
 use core::fmt;
 use sha2::{Digest, Sha256};
 
+pub use crate::pairs::QUEUE_NAME;
 pub(crate) use canonical::tag_of;
 pub use doubt::Doubt;
 pub use pattern::{locks_named, locks_text};
@@ -32,7 +33,7 @@ pub(crate) use reserved::{
     COUNT_NAME, ITEM_NAME, SELECTOR_NAME, TAKE_NAME, TOLERATES_NAME, is_counter, is_reserved,
     private_names, stands_alone, text_in,
 };
-pub use reserved::{KeyKind, LIMIT_NAME, LIMITS_NAME, QUEUE_NAME, check_name};
+pub use reserved::{KeyKind, LIMIT_NAME, LIMITS_NAME, check_name};
 pub(crate) use text::{Reader, pair_list, write_pairs};
 
 mod canonical;

@@ -5,7 +5,7 @@
 //! claims. Otherwise 256 claims that end at once could end 16,384 locks in one entry.
 
 use super::command::Mode;
-use super::key::Key;
+use super::key::{Key, KeyKind};
 use crate::limits::{CLAIM_KEYS_MAX, KEY_BYTES_MAX};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -20,7 +20,8 @@ pub struct Part {
 }
 
 /// The keys of a claim: 1 to `CLAIM_KEYS_MAX` different keys in canonical order, with at most
-/// `KEY_BYTES_MAX` bytes together. An empty or partial claim cannot be expressed.
+/// `KEY_BYTES_MAX` bytes together. An empty or partial claim cannot be expressed. Pairs for limits come
+/// last, so that a lock stands for the claim whenever it names one.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Parts {
     first: Part,
@@ -75,10 +76,10 @@ impl Parts {
         if len > KEY_BYTES_MAX {
             return Err(PartsError::TooLong { len });
         }
-        let mut parts = parts.into_iter();
-        let first = parts.next().ok_or(PartsError::Empty)?;
-        let rest = parts.collect();
-        Ok(Self { first, rest })
+        if parts.is_empty() {
+            return Err(PartsError::Empty);
+        }
+        Ok(Self::sorted(parts.into_iter()))
     }
 
     /// A claim for these locks, all in the same mode.
@@ -89,20 +90,25 @@ impl Parts {
 
     /// A claim from parts that are already in canonical order.
     pub(super) fn sorted(mut parts: impl Iterator<Item = Part>) -> Self {
-        let Some(first) = parts.next() else {
+        let Some(mut first) = parts.next() else {
             panic!("a claim has a key");
         };
-        let rest = parts.collect();
+        let mut rest: Box<[Part]> = parts.collect();
+        let is_limited = |part: &Part| part.key.kind() == KeyKind::Limited;
+        if let Some(second) = rest.first_mut().filter(|_| is_limited(&first)) {
+            core::mem::swap(&mut first, second);
+        }
+        rest.sort_by_key(is_limited);
         Self { first, rest }
     }
 
-    /// The first key in canonical order. It stands for the claim where one key is needed, as in its
+    /// The first key. It stands for the claim where one key is needed, as in its
     /// token.
     pub const fn first(&self) -> &Part {
         &self.first
     }
 
-    /// All parts, in canonical order.
+    /// All parts, in order.
     pub fn iter(&self) -> impl Iterator<Item = &Part> {
         core::iter::once(&self.first).chain(&*self.rest)
     }

@@ -19,7 +19,7 @@ pub(crate) struct ClaimArgs {
     #[arg(value_name = "NAME", required_unless_present = "limits", value_parser = name)]
     pub(crate) names: Vec<Key>,
     /// Take a permit of each limit that applies to these pairs, such as 'repo="web", user="ann"'. See `tenure limit`.
-    #[arg(long, value_name = "PAIRS", value_parser = pairs, conflicts_with_all = ["or", "value"])]
+    #[arg(long, value_name = "PAIRS", value_parser = pairs, conflicts_with = "or")]
     pub(crate) limits: Option<Key>,
     /// Take N permits of each limit, instead of one.
     #[arg(long, value_name = "N", default_value_t = 1, hide_default_value = true, requires = "limits",

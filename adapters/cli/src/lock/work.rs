@@ -101,10 +101,17 @@ async fn next_item(request: TakeRequest, work: &WorkArgs) -> Result<ItemGuard, E
     }
 }
 
-/// Whether a later request may get an item without the help of an operator.
+/// Whether a later request may get an item as it is. The servers cancel a wait whose client was cut off
+/// for long, and a zone may be full or closed for a while: neither must end a pool of workers.
 fn may_pass(error: &Error) -> bool {
     let is_late = matches!(error, Error::Failed(Failed::TooLate)) || error.is(codes::OVER);
-    is_late || error.is_no_service() || error.is(codes::NO_ITEM)
+    let for_now = [
+        codes::NO_ITEM,
+        codes::CANCELLED,
+        codes::QUOTA,
+        codes::ZONE_CLOSED,
+    ];
+    is_late || error.is_no_service() || for_now.into_iter().any(|code| error.is(code))
 }
 
 async fn tell_of_outage(error: &Error, service: &Service) {
@@ -148,8 +155,10 @@ async fn report(
                     clock::sleep(PAUSE).await;
                 }
             };
-            if result != CommandResult::Interrupted {
-                clock::timeout(work.ttl, answered).await;
+            let waits = result != CommandResult::Interrupted;
+            if waits && clock::timeout(work.ttl, answered).await.is_none() {
+                let why = format!("no server got the result of item {id}: it may be repeated");
+                return Err(Exit::new(Code::Lost, why));
             }
             None
         }

@@ -106,9 +106,10 @@ fn a_claim_gets_its_locks_and_permits_together() {
     assert_eq!(waiting.wait().expect("it is a child").code(), Some(5));
 
     let grant = service
-        .values(r#"acquire deploy --limits repo="web""#)
+        .values(r#"acquire deploy --limits repo="web" --value v"#)
         .remove(0);
     let [name, token] = ["lock", "token"].map(|it| grant[it].as_str().expect("it is text"));
+    assert_eq!(name, "deploy");
     assert_eq!(service.values("limit ls")[0]["used"], 1);
     service.good(&["release", name, "--token", token]);
     assert_eq!(service.values("limit ls")[0]["used"], 0);
@@ -124,7 +125,6 @@ fn wrong_arguments_get_a_message_that_shows_the_right_ones() {
         ("limit add a --group repo --max many", "or none"),
         (r#"acquire --limits a="b" --permits 2/5"#, "<NAME>"),
         ("acquire a --limit-permits 2", "--limits"),
-        (r#"acquire a --limits a="b" --value c"#, "--value"),
         ("push jobs name=cart", r#"write 'name="cart"'"#),
         ("push jobs --attempts 0", "or none"),
         ("push jobs --data @/dev/zero", "16 KiB"),

@@ -184,3 +184,19 @@ fn a_worker_outlasts_a_restart_of_the_server() {
     assert_eq!(worker.line_with("began"), "began two");
     assert!(worker.stop());
 }
+
+/// The servers also cancel the wait of a worker that was cut off for long.
+#[test]
+fn a_worker_waits_again_after_its_wait_was_cancelled() {
+    let service = Service::start();
+    let mut worker = worker(&service, "work jobs", "echo began $(cat)");
+    let ticket = || {
+        let mut shown = service.values(r#"show {_queue="jobs",_take="oldest"}"#);
+        shown.remove(0)["waiters"][0]["ticket"].take()
+    };
+    wait_until("it waits", || ticket().is_string());
+    service.good(&["cancel", ticket().as_str().expect("it is text")]);
+    service.line("push jobs --data one");
+    assert_eq!(worker.line_with("began"), "began one");
+    assert!(worker.stop());
+}

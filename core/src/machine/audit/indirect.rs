@@ -76,7 +76,7 @@ impl Machine {
         };
         let is_placed = match (ticket.offered, asked.is_for_item()) {
             (false, _) => entries.len() == 1 && visible.all(is_asked),
-            (true, false) => visible.eq(asked.iter().map(|part| part.key.as_bytes())),
+            (true, false) => visible.clone().count() == asked.count() && visible.all(is_asked),
             (true, true) => visible.next().is_some_and(is_ready) && visible.next().is_none(),
         };
         must(

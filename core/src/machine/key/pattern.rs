@@ -86,6 +86,7 @@ mod tests {
             locks_text(&locks_named("{ _queue = \"a\" ,* }").unwrap()),
             pattern
         );
+        assert!(!has("{b=1u8, *}", "{_queue=\"a\", b=1u8}"));
         assert!(!has("{a=\", *\"}", "{a=\", *\", b=1u8}"));
     }
 

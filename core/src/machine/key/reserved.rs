@@ -12,7 +12,7 @@
 
 use super::{Key, KeyError, PAIR_PREFIX, PATH_NAME, Value, text};
 use crate::limits::{LIMIT_NAME_BYTES_MAX, PAIRS_BYTES_MAX};
-use crate::pairs::{RawPair, STRING};
+use crate::pairs::{QUEUE_NAME, RawPair, STRING};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -20,8 +20,6 @@ use alloc::vec::Vec;
 pub const LIMITS_NAME: &str = "_limits";
 /// The name of the pair that names the limit of a counter.
 pub const LIMIT_NAME: &str = "_limit";
-/// The name of the pair that names a work queue.
-pub const QUEUE_NAME: &str = "_queue";
 /// The name of the pair that asks for an item. Its value is the order among channels.
 pub(crate) const TAKE_NAME: &str = "_take";
 /// The name of the pair with a worker's selector.

@@ -10,12 +10,13 @@ use crate::limits::{ITEM_BYTES_MAX, LIMIT_NAME_BYTES_MAX};
 use crate::machine::Machine;
 use crate::machine::key::{Key, check_name};
 use crate::machine::limit::{Group, Limit, check_limit};
-use crate::machine::parts::Parts;
+use crate::machine::parts::{Part, Parts};
 use crate::machine::store::Cursor;
 use crate::machine::table::Ref;
 use crate::machine::work_queue::{Item, ItemState};
 use crate::time::ClusterTime;
 use alloc::boxed::Box;
+use alloc::vec::Vec;
 use bytes::Bytes;
 
 /// The bytes of the name of an override, with that of its limit.
@@ -128,7 +129,9 @@ const INDIRECT: u8 = 9;
 pub(super) fn put_asked(to: &mut Writer<'_>, asked: Option<&Parts>) {
     if let Some(asked) = asked {
         to.u8(INDIRECT);
-        put_parts(to, asked.count(), asked.iter());
+        let mut parts: Vec<&Part> = asked.iter().collect();
+        parts.sort_by_key(|part| &part.key);
+        put_parts(to, parts.len(), parts.into_iter());
     }
 }
 

@@ -223,7 +223,9 @@ fn a_claim_that_waits_for_one_limit_holds_back_no_claim_elsewhere() {
     assert_eq!(offers(&events), [ticket]);
     world.stopped_by(job(&web)); // the offer reserves its permits
     world.restart();
-    assert_eq!(world.confirmed(ticket).parts.count(), 2);
+    let grant = world.confirmed(ticket);
+    assert_eq!(grant.parts.count(), 2);
+    assert_eq!(grant.key(), &path("db"), "the lock stands for the claim");
 }
 
 #[test]

@@ -147,7 +147,8 @@ impl History {
                 Answer::Granted(grant) if !grant.replayed => {
                     self.items.on_taken(grant.key());
                     let waited = matches!(event, Event::Ended { .. });
-                    let waited_for = |kind| waited && grant.key().kind() == kind;
+                    let waited_for =
+                        |kind| waited && grant.parts.iter().any(|it| it.key.kind() == kind);
                     marks.sometimes(waited_for(KeyKind::Channel), Mark::ItemAfterWait);
                     marks.sometimes(waited_for(KeyKind::Limited), Mark::LimitAfterWait);
                     let has_lock = waited_for(KeyKind::Limited) && grant.parts.count() > 1;

@@ -85,6 +85,7 @@ fn a_name_with_an_underscore_is_for_admins_and_for_rules_that_name_it() {
     let key = "_team=1u8, env=1u8";
     assert!(may("admin", key) && may("team", key) && !may("all", key) && !may("env", key));
     assert!(!may("team", "_team=2u8") && !may("team", "_other=1u8, _team=1u8"));
+    assert!(!may("env", "_limits=1u32, _queue=\"q\", env=1u8"));
     let limited = "_limits=1u32, env=1u8";
     assert!(may("all", limited) && may("env", limited) && !may("team", limited));
 }
