@@ -224,10 +224,10 @@ fn rotation(shell: &mut Shell) -> Vec<String> {
 fn limits(shell: &mut Shell) -> Vec<String> {
     shell.serve("tenure serve --dev");
     let first = shell.follow("limit override per-repo");
-    let explained = block("$ tenure explain --limits");
+    let explained = block("explain --limits 'repo");
     let printed = shell.run(commands(&explained)[0].0, "");
     assert!(explained.contains(&printed), "{printed}");
-    let others = ["$ tenure explain --limits", "limit add mails"].map(|with| shell.follow(with));
+    let others = ["explain --limits 'repo", "limit add mails"].map(|with| shell.follow(with));
     [&[first][..], &others].concat()
 }
 
@@ -238,6 +238,7 @@ fn queues(shell: &mut Shell) -> Vec<String> {
         "push mails",
         "push deploys",
         "limit rm deploys",
+        "show '{_queue=",
     ];
     let ran = blocks.map(|with| shell.follow(with)).to_vec();
     shell.run("grep 200 resize.sh.input && grep 640 resize.sh.input", "");

@@ -8,11 +8,15 @@ use crate::table::TablePrinter;
 use crate::verbs::service;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use tenure_client::{Client, Group, Key, LimitQuery, LimitView, Paging, codes};
+use tenure_client::{Client, Error, Group, Key, LimitQuery, LimitView, Paging, codes};
 use tenure_core::hash::hash64;
 use tenure_core::limits::PERMITS_MAX;
 use tenure_core::machine::key::check_name;
 use tenure_core::values::{self, bare};
+
+/// A word alone is the name of a pair, but a user probably means a value.
+const NO_VALUE: &str = "an override needs a pair with its value, such as 'repo=\"web\"'; \
+                        for all claims that have a pair of this name, add --name";
 
 /// The subcommands of `limit`.
 #[derive(Debug, Subcommand)]
@@ -47,7 +51,8 @@ Example:
         #[command(flatten)]
         setting: LimitSetting,
     },
-    /// List limits and overrides, with their use over all values.
+    /// List limits and overrides. USED and WAITING are sums over all values, while MAX bounds each value.
+    #[command(alias = "list")]
     Ls {
         /// Only this limit and its overrides.
         #[arg(value_name = "LIMIT", value_parser = full_name)]
@@ -108,6 +113,9 @@ pub(crate) async fn limit(verb: &LimitVerb) -> Result<(), Exit> {
             name,
             setting,
         } => {
+            if name.is_none() && pairs.pairs().iter().all(|(_, value)| value.is_none()) {
+                return Err(Exit::usage(NO_VALUE));
+            }
             let name = name.clone().unwrap_or_else(|| name_of(pairs));
             set(&format!("{limit}/{name}"), pairs, setting).await
         }
@@ -154,18 +162,13 @@ fn name_of(group: &Group) -> String {
 
 async fn set(name: &str, group: &Group, setting: &LimitSetting) -> Result<(), Exit> {
     let client = service(&setting.view.service)?;
-    let is_new = client.set_limit(name, group.clone(), setting.max.0).await;
-    let is_new = is_new.map_err(|error| {
-        let may_collide = error.is(codes::LIMIT_CONFLICT) && name.contains('/');
-        let mut exit = Exit::from(error);
-        if may_collide {
-            exit.message += &format!("; this override is named {name}, and --name changes that");
+    let is_new = match client.set_limit(name, group.clone(), setting.max.0).await {
+        Err(error) if error.is(codes::LIMIT_CONFLICT) && name.contains('/') => {
+            return Err(override_conflict(&client, name, error).await);
         }
-        exit
-    })?;
-    let named = query(Some(name.to_owned()), Paging::default());
-    let rows = client.list_limits(named).await?.value.rows;
-    let row = rows.iter().find(|row| row.name == name);
+        is_new => is_new?,
+    };
+    let row = named(&client, name).await?;
     let row = row.ok_or_else(|| Exit::refused(format!("another client has removed {name}")))?;
     if setting.view.output == Output::Json {
         let mut json = row.json();
@@ -178,6 +181,29 @@ async fn set(name: &str, group: &Group, setting: &LimitSetting) -> Result<(), Ex
     let (group, uncounted) = (text(row.group.to_string()), row.uncounted.unwrap_or(0));
     line(format!("{verb} {name}: {bound} for each {{{group}}}."))?;
     line(format!("Earlier grants that run uncounted: {uncounted}."))
+}
+
+/// The limit or override with this name.
+async fn named(client: &Client, name: &str) -> Result<Option<LimitView>, Error> {
+    let query = query(Some(name.to_owned()), Paging::default());
+    let rows = client.list_limits(query).await?.value.rows;
+    Ok(rows.into_iter().find(|row| row.name == name))
+}
+
+/// The error for an override that conflicts with its limit or with another override.
+async fn override_conflict(client: &Client, name: &str, error: Error) -> Exit {
+    let mut exit = Exit::from(error);
+    exit.message = match named(client, name).await {
+        Ok(Some(other)) => format!(
+            "the override {name} exists for other pairs, {{{}}}: choose another name with --name",
+            text(other.group.to_string())
+        ),
+        Ok(None) | Err(_) => format!(
+            "{}; this override is named {name}, and --name changes that",
+            exit.message
+        ),
+    };
+    exit
 }
 
 fn or_none(number: Option<impl ToString>) -> String {

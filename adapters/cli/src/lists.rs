@@ -61,7 +61,11 @@ pub(crate) async fn queue(queue: &QueueArgs) -> Result<(), Exit> {
         let by = joined(names.into_iter().chain(more), ", ");
         [id, waits, word(&one["holder"]), locks(one), by]
     };
-    let filter = format!("prefix={}", escaped(&queue.prefix));
+    // Even an empty prefix selects only paths, and no locks on pairs.
+    let filter = match queue.prefix.as_str() {
+        "" => String::new(),
+        prefix => format!("prefix={}", escaped(prefix)),
+    };
     print_all("tickets", &filter, &queue.view, head, row).await
 }
 
@@ -74,7 +78,7 @@ async fn print_all<const N: usize>(
     row: impl Fn(&Value) -> [String; N],
 ) -> Result<(), Exit> {
     let query = format!("{what}?limit={PAGE_MAX}&{filter}");
-    let first = web::in_zone(&view.service, &query);
+    let first = web::in_zone(&view.service, query.trim_end_matches('&'));
     let (mut path, mut table) = (first.clone(), TablePrinter::new(head));
     loop {
         let page = web::get(&view.service, &path).await?;

@@ -9,7 +9,9 @@ use serde_json::json;
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io::{self, Read};
+use std::os::fd::AsFd as _;
 use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::FileTypeExt as _;
 use std::time::Duration;
 use tenure_client::Key;
 use tenure_core::limits::{ATTEMPTS_DEFAULT, ITEM_BYTES_MAX, PRIORITY_MAX};
@@ -64,6 +66,9 @@ fn attempts(text: &str) -> Result<u32, &'static str> {
 }
 
 pub(crate) async fn push(push: &PushArgs) -> Result<(), Exit> {
+    if push.data.is_none() && has_input() {
+        eprintln!("tenure: warning: the item has no data; --data @- reads standard input");
+    }
     let data = data_of(push.data.as_deref().unwrap_or_default())?;
     let request = service(&push.view.service)?.push(&push.queue, data);
     let request = request.delay(push.delay).priority(push.priority);
@@ -84,6 +89,13 @@ pub(crate) async fn push(push: &PushArgs) -> Result<(), Exit> {
         Output::Table if replaced => line(format!("Replaced the data of item {item}.")),
         Output::Table => line(format!("Pushed item {item}.")),
     }
+}
+
+/// Whether standard input is a pipe or a file. It reads nothing.
+fn has_input() -> bool {
+    let input = io::stdin().as_fd().try_clone_to_owned();
+    let about = input.and_then(|input| File::from(input).metadata());
+    about.is_ok_and(|about| about.is_file() || about.file_type().is_fifo())
 }
 
 /// The bytes that the value of `--data` stands for.

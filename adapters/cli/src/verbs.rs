@@ -16,10 +16,10 @@ use bytes::Bytes;
 use std::io::IsTerminal as _;
 use std::time::Duration;
 use tenure_client::{
-    Ask, Blocker, Client, Error, Failed, Guard, Listing, LockRequest, Mode, Options, Proof,
-    TicketId, TraceId, codes,
+    Ask, Blocker, Client, Error, Explained, Failed, Guard, Listing, LockRequest, Mode, Options,
+    Proof, TicketId, TraceId, codes,
 };
-use tenure_core::limits::{BLOCKERS_SHOWN_MAX, PAGE_MAX};
+use tenure_core::limits::{BLOCKERS_SHOWN_MAX, PAGE_MAX, WAIT_MS_MAX};
 use tenure_core::machine::key::path_prefix;
 use tenure_core::token::PrivateKey;
 use tenure_rt::clock;
@@ -137,7 +137,11 @@ pub(crate) async fn explain(words: &Explain) -> Result<(), Exit> {
     }
     let client = service(&asked.view.service)?;
     let request = claim(&client, &asked.claim, holder::parent()).wait(asked.wait);
-    let explained = request.explain().await?.value;
+    let explained = request.clone().explain().await?.value;
+    let lacks_wait = asked.wait.is_zero() && matches!(explained, Explained::Fail(_)) && {
+        let waiting = request.wait(Duration::from_millis(WAIT_MS_MAX));
+        matches!(waiting.explain().await?.value, Explained::Wait { .. })
+    };
     let limits = match &asked.claim.limits {
         Some(pairs) => Some(ApplyingLimits::of(&client, pairs).await?),
         None => None,
@@ -146,7 +150,12 @@ pub(crate) async fn explain(words: &Explain) -> Result<(), Exit> {
         limits.print()?;
     }
     let limits = limits.as_ref().map(ApplyingLimits::json);
-    print::explained(&explained, limits, asked.view.output)
+    print::explained(&explained, limits, asked.view.output).map_err(|mut exit| {
+        if lacks_wait && exit.code == Code::Refused {
+            exit.message += "; with --wait, or in `tenure lock`, it would wait";
+        }
+        exit
+    })
 }
 
 /// Prints what a request would result in.

@@ -40,16 +40,20 @@ fn with_hint<T, E: Display>(
     example: &str,
 ) -> Result<T, String> {
     parse(text).map_err(|error| {
-        let quoted = with_quotes(text);
+        let (quoted, typed) = (with_quotes(text, None), with_quotes(text, Some("u32")));
         match parse(&quoted).is_ok() {
+            true if typed != quoted && parse(&typed).is_ok() => format!(
+                "a number needs a type, and text double quotes: write '{typed}' or '{quoted}'"
+            ),
             true => format!("text needs double quotes, inside single ones: write '{quoted}'"),
             false => format!("{error}; an example, with all its quotes: '{example}'"),
         }
     })
 }
 
-/// Puts each word after a comparison sign in double quotes, unless it is a value already.
-fn with_quotes(text: &str) -> String {
+/// Puts each word after a comparison sign in double quotes, unless it is a value already. A whole
+/// number gets `number_type` instead, if there is one.
+fn with_quotes(text: &str, number_type: Option<&str>) -> String {
     let (mut quoted, mut rest) = (String::new(), text);
     while let Some(sign) = rest.find(['=', '<', '>']) {
         let value = rest[sign..].trim_start_matches(['=', '<', '>', ' ']);
@@ -60,8 +64,9 @@ fn with_quotes(text: &str) -> String {
         };
         let word;
         (word, rest) = value.split_at(end.unwrap_or(value.len()));
-        match Selector::parse(&format!("a={word}")) {
-            Ok(_) if word != "any" => quoted += word,
+        match (Selector::parse(&format!("a={word}")), number_type) {
+            (_, Some(kind)) if word.parse::<u64>().is_ok() => quoted += &format!("{word}{kind}"),
+            (Ok(_), _) if word != "any" => quoted += word,
             _ => quoted += &format!("\"{}\"", word.trim_matches('\'')),
         }
     }

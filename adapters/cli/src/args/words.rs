@@ -12,6 +12,7 @@ use tenure_client::{Key, Mode, Part, Selector, SessionId, Tags};
 use tenure_core::limits::{
     GRACE_MS_MIN, PERMITS_MAX, TTL_MS_MAX, TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
 };
+use tenure_core::machine::key::Doubt;
 use tenure_core::token::{PrivateKey, TokenText};
 use tenure_core::values::{self, Address, Span, bare};
 use tenure_server::settings::path_in;
@@ -93,7 +94,12 @@ pub(crate) fn name(text: &str) -> Result<Key, String> {
         None => Ok(key),
         Some(doubt) => {
             let (why, quoted) = (doubt.text(), key.in_quotes());
-            Err(format!("{why}; if you mean this name, write '{quoted}'"))
+            let braces =
+                (doubt == Doubt::Pairs).then(|| format!("; for pairs, write '{{{text}}}'"));
+            let braces = braces.unwrap_or_default();
+            Err(format!(
+                "{why}{braces}; if you mean this name, write '{quoted}'"
+            ))
         }
     }
 }

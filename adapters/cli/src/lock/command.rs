@@ -161,6 +161,11 @@ pub(super) fn code(status: WaitStatus) -> u8 {
     if status.terminating_signal() == Some(Signal::INT.as_raw()) {
         return end_by_interrupt();
     }
+    shell_status(status)
+}
+
+/// The exit status as a shell reports it: for a signal, 128 plus its number.
+pub(super) fn shell_status(status: WaitStatus) -> u8 {
     let signal = || status.terminating_signal().map(|signal| signal + 128);
     let code = status.exit_status().or_else(signal);
     code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1)

@@ -13,14 +13,14 @@ use crate::exit::{Code, Exit};
 use crate::holder;
 use crate::log;
 use crate::print::{joined, text};
-use crate::verbs::{SILENCE, claim, not_acquired, options, proclaim};
+use crate::verbs::{SILENCE, claim, holders, not_acquired, options, proclaim};
 use rustix::process::{Pid, getpid, getppid, setsid};
 use serde_json::json;
 use std::convert::Infallible;
 use std::future::pending;
 use std::io::{self, Write as _};
 use std::time::Duration;
-use tenure_client::{Client, Explained, Guard, LockRequest, News, SessionOptions};
+use tenure_client::{Client, Explained, Guard, LockRequest, News, SessionOptions, codes};
 use tenure_core::limits::WAIT_MS_MAX;
 use tenure_core::time::HostTime;
 use tenure_rt::signal::Signals;
@@ -144,10 +144,21 @@ pub(super) fn margin_of(ttl: Duration) -> Duration {
 /// Prints which client holds the lock, if it is not granted soon.
 async fn tell_who_has_it(request: LockRequest, claim: &ClaimArgs) -> Infallible {
     clock::sleep(SILENCE).await;
-    let seen = request.explain().await;
-    if let Ok(Explained::Wait { by, .. }) = seen.map(|seen| seen.value)
-        && let Some(by) = by.first()
+    let explain = async |request: LockRequest| request.explain().await.map(|seen| seen.value);
+    let Ok(Explained::Wait { by, .. }) = explain(request.clone()).await else {
+        return pending().await;
+    };
+    // Only the refusal of a claim that does not wait names the full limit.
+    if claim.limits.is_some()
+        && let Ok(Explained::Fail(no)) = explain(request.wait(Duration::ZERO)).await
+        && no.code == codes::LIMITED.number
     {
+        eprintln!(
+            "tenure: waiting for a permit: {}{}",
+            no.text,
+            holders(&no.by)
+        );
+    } else if let Some(by) = by.first() {
         let what = match (&*claim.names, &*claim.and, &claim.limits) {
             ([one], [], None) => one.to_string(),
             (_, _, None) => "one of its locks".to_owned(),

@@ -22,13 +22,18 @@ pub(super) struct CommandEnd {
 }
 
 /// The result of a command, which decides what becomes of its item.
-#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) enum CommandResult {
     /// It exited with 0.
     Succeeded,
-    /// It ended in any other way.
-    #[default]
-    Failed,
+    /// It ended in any other way. Contains the exit status as a shell reports it, if that is known.
+    Failed(Option<u8>),
     /// It did not begin, or failed after the wrapper was asked to end.
     Interrupted,
+}
+
+impl Default for CommandResult {
+    fn default() -> Self {
+        Self::Failed(None)
+    }
 }

@@ -134,8 +134,18 @@ async fn report(
     let (item, fence) = (taken.item().clone(), taken.fence());
     let reported = match result {
         CommandResult::Succeeded => taken.done().await,
-        CommandResult::Failed => taken.fail().await.map(|next| tell_of_failure(&item, next)),
-        CommandResult::Interrupted => taken.release().await.map(drop),
+        CommandResult::Failed(status) => {
+            let next = taken.fail().await;
+            next.map(|next| tell_of_failure(&item, status, next))
+        }
+        CommandResult::Interrupted => taken.release().await.map(|had_ended| {
+            if !had_ended {
+                eprintln!(
+                    "tenure: {} went back, and counts no attempt",
+                    name_of(&item)
+                );
+            }
+        }),
     };
     let (id, channel) = (item.id, item.channel);
     let lost = match reported {
@@ -161,12 +171,17 @@ async fn report(
     lost.map_or(Ok(()), |why| Err(Exit::new(Code::Lost, why)))
 }
 
-fn tell_of_failure(item: &ItemView, next: Option<Duration>) {
+fn tell_of_failure(item: &ItemView, status: Option<u8>, next: Option<Duration>) {
     let next = match next {
         None => "it has no attempts left".to_owned(),
         Some(Duration::ZERO) => "a push has replaced it".to_owned(),
         Some(pause) => format!("the next one is in {}", at_most(millis(pause))),
     };
-    let (id, channel, attempt) = (item.id, text(item.channel.to_string()), item.attempts);
-    eprintln!("tenure: item {id} of {channel} failed in attempt {attempt}; {next}");
+    let status = status.map(|status| format!(" with exit status {status}"));
+    let (name, attempt, status) = (name_of(item), item.attempts, status.unwrap_or_default());
+    eprintln!("tenure: {name} failed in attempt {attempt}{status}; {next}");
+}
+
+fn name_of(item: &ItemView) -> String {
+    format!("item {} of {}", item.id, text(item.channel.to_string()))
 }

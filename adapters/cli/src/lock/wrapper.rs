@@ -210,7 +210,7 @@ impl<'a> Wrapper<'a> {
         }
         match self.stopped_by {
             Some(_) => CommandResult::Interrupted,
-            None => CommandResult::Failed,
+            None => CommandResult::Failed(status.map(command::shell_status)),
         }
     }
 

@@ -3,6 +3,7 @@
 use crate::run::assert_fails;
 use crate::verbs::{Service, start_locked, token_of, wait_until};
 use serde_json::{Value, json};
+use std::io::{BufRead as _, BufReader};
 
 /// The words of a line. None of them has a space.
 pub(crate) fn words(line: &str) -> Vec<&str> {
@@ -81,7 +82,11 @@ fn a_limit_counts_each_value_and_an_override_replaces_it() {
         1,
         "per-repo has this group",
     );
-    service.fails(r#"limit override per-repo user="web" --max 1"#, 1, "--name");
+    service.fails(
+        r#"limit override per-repo user="web" --max 1"#,
+        1,
+        r#"tenure: the override per-repo/web exists for other pairs, {repo="web"}: choose"#,
+    );
     service.line(r#"limit override per-repo user="web" --max 0 --name banned"#);
     service.fails(
         r#"lock --limits repo="x",user="web" -- true"#,
@@ -90,6 +95,47 @@ fn a_limit_counts_each_value_and_an_override_replaces_it() {
     );
     assert!(service.line("limit rm per-repo").contains("overrides: 2"));
     service.fails("limit rm per-repo", 1, "no such limit");
+}
+
+#[test]
+fn a_user_sees_which_limit_a_claim_waits_for() {
+    let service = Service::start();
+    service.line("limit add per-repo --group repo --max 1");
+    service.line(r#"acquire --limits repo="web" --ttl 1h --holder ann"#);
+    service.line("acquire deploy --ttl 1h");
+    let (explain, waits) = (r#"explain --limits repo="web""#, "it would wait");
+    service.fails(explain, 1, waits);
+    service.fails("explain deploy", 1, waits);
+    let never = service.run(&words(&format!("{explain} --limit-permits 2")));
+    assert_fails(&never, 1, &["it would be refused"]);
+    assert!(!String::from_utf8_lossy(&never.stderr).contains(waits));
+
+    let mut waiting = start_locked(&service, &words(r#"lock --limits repo="web""#), "true");
+    let mut errors = BufReader::new(waiting.stderr.take().expect("it is piped"));
+    let mut told = String::new();
+    errors.read_line(&mut told).expect("it is text");
+    let full = r#"waiting for a permit: limit per-repo allows 1 at once for {repo="web"}"#;
+    assert!(told.contains(full) && told.contains("ann under"), "{told}");
+    let counters = service.good(&["ls", "--selector", "_limit = any"]);
+    let row = counters.lines().nth(1).unwrap_or_default();
+    let last: Vec<&str> = row.split_whitespace().rev().take(2).collect();
+    assert!(
+        row.contains("per-repo") && last == ["ann", "1"],
+        "{counters}"
+    );
+
+    let token = token_of(&service.line("acquire {a=1u8} --ttl 1h -o json"));
+    let mut on_pairs = start_locked(&service, &words("lock {a=1u8}"), "true");
+    wait_until("it is listed", || service.line("queue").contains("{a=1u8}"));
+    assert_eq!(service.values("queue").len(), 1);
+    service.good(&["release", "{a=1u8}", "--token", &token]);
+    assert!(on_pairs.wait().expect("it is a child").success());
+
+    service.line("limit override per-repo nightly --name nightly --max 2");
+    assert!(service.line("limit list").contains("per-repo/nightly"));
+    assert!(service.line("limit ls --help").contains("sums"));
+    service.line("limit rm per-repo");
+    assert!(waiting.wait().expect("it is a child").success());
 }
 
 #[test]
@@ -120,6 +166,12 @@ fn wrong_arguments_get_a_message_that_shows_the_right_ones() {
     for (line, message) in [
         ("lock --limits repo=web -- true", r#"write 'repo="web"'"#),
         ("limit override a repo=web --max 1", r#"write 'repo="web"'"#),
+        ("limit override a web --max 1", r#"such as 'repo="web"'"#),
+        ("push jobs id=5", r#"write 'id=5u32' or 'id="5"'"#),
+        (
+            r#"write _queue="t",n="a" --value b"#,
+            r#"write '{_queue="t",n="a"}'; if"#,
+        ),
         ("limit add a/b --group repo --max 1", "a name must have"),
         ("limit add a --group repo --max many", "or none"),
         (r#"acquire --limits a="b" --permits 2/5"#, "<NAME>"),

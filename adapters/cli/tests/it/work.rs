@@ -11,11 +11,11 @@ use std::process::Stdio;
 /// A script that prints its process number, and runs until it is ended.
 const ENDLESS: &str = "echo began $$; exec sleep 600";
 
-/// Starts a worker in a process group of its own.
+/// Starts a worker in a process group of its own. Its messages go to the file `log`.
 fn worker(service: &Service, line: &str, script: &str) -> Running {
     let mut command = service.command(&words(line));
     command.args(["--", "sh", "-c", script]).process_group(0);
-    Running::run(command.stderr(Stdio::null()))
+    Running::run(command.stderr(File::create(service.file("log")).expect("there is room")))
 }
 
 /// The state and the attempts of each item of the queue `jobs`.
@@ -80,13 +80,38 @@ fn data_of_any_bytes_arrives_and_need_not_be_read() {
 }
 
 #[test]
+fn a_push_warns_of_input_that_it_does_not_read() {
+    let service = Service::start();
+    let file = service.file("input");
+    fs::write(&file, "x").expect("there is room");
+    let (pipe, _open) = std::io::pipe().expect("there are descriptors");
+    for (line, input, warns) in [
+        ("push jobs", Stdio::from(pipe), true),
+        (
+            "push jobs",
+            File::open(&file).expect("it is there").into(),
+            true,
+        ),
+        ("push jobs", Stdio::null(), false),
+        ("push jobs --data x", Stdio::piped(), false),
+    ] {
+        let pushed = service.command(&words(line)).stdin(input).output();
+        let pushed = pushed.expect("it runs");
+        let errors = String::from_utf8_lossy(&pushed.stderr);
+        assert!(pushed.status.success(), "{errors}");
+        assert_eq!(errors.contains("no data; --data @-"), warns, "{errors}");
+    }
+}
+
+#[test]
 fn a_failed_item_is_retried_and_then_kept_for_an_operator() {
     let service = Service::start();
     let item = service.values("push jobs --attempts 2").remove(0);
     let id = item["item"].as_str().expect("it is text");
     service.fails("work jobs -- ./missing", 127, "./missing");
     assert_eq!(states(&service), json!([["waiting", 0]]));
-    service.fails("work jobs --once -- false", 1, "the next one is in 1 s");
+    let first = "in attempt 1 with exit status 1; the next one is in 1 s";
+    service.fails("work jobs --once -- false", 1, first);
     service.fails("work jobs --once -- false", 1, "no attempts left");
     service.line("push jobs --delay 1h");
     assert_eq!(service.values("items jobs --failed").len(), 1);
@@ -108,6 +133,17 @@ fn selectors_taints_and_limits_keep_items_from_a_worker() {
     service.line(r#"write {_queue="jobs",name="a"} --taints slow="yes""#);
     service.fails("work jobs -w 0s -- cat", 73, "no item");
     service.line(r#"limit add pause --group _queue="jobs" --max 0"#);
+    assert_eq!(service.values("items")[0]["ready"], 1);
+    assert!(
+        service
+            .line(r#"show {_queue="jobs",name="a"}"#)
+            .contains("slow")
+    );
+    service.fails(
+        r#"explain --limits _queue="jobs",name="a""#,
+        1,
+        "limit pause allows 0",
+    );
     let mut tolerant = worker(&service, r#"work jobs --tolerates slow="yes""#, "cat; echo");
     wait_until("it waits", || service.values("items")[0]["workers"] == 1);
     assert_eq!(states(&service), json!([["waiting", 0]]));
@@ -127,6 +163,8 @@ fn a_worker_that_is_asked_to_end_puts_its_item_back_and_takes_no_other() {
         send("-TERM", worker.child.id());
         assert!(worker.child.wait().expect("it is a child").success());
         assert_eq!(states(&service), json!([["waiting", 0], ["waiting", 0]]));
+        let told = fs::read_to_string(service.file("log")).expect("it is there");
+        assert!(told.contains("went back, and counts no attempt"), "{told}");
     }
     let finishes = "trap 'exit 0' TERM; echo began; while :; do sleep 0.01; done";
     let mut worker = worker(&service, "work jobs", finishes);
