@@ -229,8 +229,8 @@ fn a_worker_waits_again_after_its_wait_was_cancelled() {
     let service = Service::start();
     let mut worker = worker(&service, "work jobs", "echo began $(cat)");
     let ticket = || {
-        let mut shown = service.values(r#"show {_queue="jobs",_take="oldest"}"#);
-        shown.remove(0)["waiters"][0]["ticket"].take()
+        let shown = service.values(r#"show {_queue="jobs",_take="oldest"}"#);
+        shown[0]["waiters"][0]["ticket"].clone()
     };
     wait_until("it waits", || ticket().is_string());
     service.good(&["cancel", ticket().as_str().expect("it is text")]);
