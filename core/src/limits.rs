@@ -61,6 +61,8 @@ pub const COMMAND_ID_WINDOW: usize = 64 << 10;
 pub const WAITING_MAX: usize = 128 << 10;
 /// Linearizable reads of one server that wait for a round.
 pub const READS_MAX: usize = 16 << 10;
+/// Requests for a backup that wait for a snapshot at one server.
+pub const BACKUPS_MAX: usize = 8;
 
 /// Applied entries that stay in memory for followers that lag a little.
 pub const WINDOW_SLOTS_MAX: usize = 4096;

@@ -25,6 +25,7 @@
 //! | `state`, `store` | the records, and the parts that own their tables |
 //! | `view`, `session_list`, `history` | what queries read |
 //! | `snapshot`, `digest`, `audit` | the state as bytes, as a hash, and its invariants |
+//! | `successor` | the state of a cluster that is restored from a backup |
 
 use crate::config::{Membership, Role, Shared};
 use crate::entry::{Entry, EntryKind, Start};
@@ -99,6 +100,7 @@ mod settle;
 pub mod snapshot;
 mod state;
 mod store;
+mod successor;
 mod table;
 pub mod tags;
 mod timers;
@@ -121,6 +123,7 @@ pub use metadata::CardView;
 pub use position::PlaceView;
 pub use quota::UserFull;
 pub use session_list::{SessionView, WaitingView};
+pub use successor::{RestoreTimes, WrongClock};
 pub use verdict::Verdict;
 pub(crate) use view::StoredLock;
 pub use view::{HolderView, LockView, TicketView, Used, WaiterView};

@@ -12,6 +12,7 @@
 
 mod apply;
 mod attached;
+mod backups;
 mod digests;
 mod disk_reads;
 mod earlier;
@@ -48,6 +49,7 @@ use crate::time::{ClusterTime, HostTime};
 use alloc::string::String;
 use alloc::vec::Vec;
 use attached::Attached;
+use backups::Backups;
 use bytes::Bytes;
 use digests::Digests;
 pub use disk_reads::Budget;
@@ -77,6 +79,7 @@ pub struct Node {
     reads: Reads,
     disk_reads: DiskReads,
     snapshots: Snapshots,
+    backups: Backups,
     readiness: PeerReports,
     digests: Digests,
     watches: Watches,
@@ -260,6 +263,7 @@ impl Node {
             reads: Reads::new(boot),
             disk_reads: DiskReads::new(Budget::default(), decided, now),
             snapshots,
+            backups: Backups::default(),
             readiness: PeerReports::new(decided),
             digests: Digests::default(),
             watches: Watches::default(),

@@ -30,6 +30,7 @@
 use crate::ids::{ClusterId, Incarnation, NodeId, SegmentNo};
 use crc32fast::Hasher;
 
+pub mod backup;
 mod bytes;
 pub mod damage;
 pub mod index;

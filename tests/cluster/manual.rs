@@ -193,7 +193,9 @@ fn every_example_with_the_command_line_runs() {
         Shell::new().run(addresses, "");
         let mut ran = BTreeSet::from([Shell::new().follow("ci$ tenure login")]);
         // `operating` is last, because its servers are children of a process and end after it.
-        for story in [security, rotation, growing, limits, queues, operating] {
+        for story in [
+            security, rotation, backup, growing, limits, queues, operating,
+        ] {
             ran.extend(story(&mut Shell::new()));
         }
         let mut others = blocks();
@@ -219,6 +221,31 @@ fn rotation(shell: &mut Shell) -> Vec<String> {
     shell.serve("tenure serve --bootstrap --listen 10.0.0.1:7600 --data data");
     shell.run("tenure user add ci --allow 'lock deploy/*' --root data", "");
     vec![shell.follow("token-key --swap")]
+}
+
+/// The API key of a user works in the restored cluster, at a server that joined it.
+fn backup(shell: &mut Shell) -> Vec<String> {
+    shell.serve("tenure serve --bootstrap --listen 10.0.0.1:7600 --data data");
+    let key = shell.run("tenure user add ci --allow 'lock deploy/*' --root data", "");
+    let saved = shell.follow("snapshot status tenure.backup");
+    shell.servers.clear();
+    let recovered = shell.follow("snapshot save survivor.backup");
+    shell.set("saved/token.key", "data/token.key");
+    let install = block("--restore tenure.backup");
+    let install = install
+        .lines()
+        .find_map(|line| line.strip_prefix("one$ install"));
+    shell.run(
+        &format!("install{}", install.expect("it copies the key")),
+        "",
+    );
+    let restored = shell.follow("--restore tenure.backup");
+    let key = key.trim();
+    shell.run(
+        &format!("TENURE_API_KEY={key} tenure acquire deploy/a --endpoints 10.0.0.3:7601"),
+        "",
+    );
+    vec![saved, recovered, restored]
 }
 
 fn limits(shell: &mut Shell) -> Vec<String> {

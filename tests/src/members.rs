@@ -6,6 +6,7 @@ use crate::native::Native;
 use crate::network::Network;
 use crate::process::Process;
 use rustix::process::Signal;
+use std::ffi::OsStr;
 use std::fmt::Write as _;
 use std::fs;
 use std::net::{IpAddr, SocketAddr};
@@ -117,7 +118,22 @@ impl Members {
     ///
     /// The files can't be written, or the server does not lead.
     pub fn found(count: usize) -> Self {
-        let mut members = Self::new(count);
+        Self::new(count).founded_by(&["--bootstrap".as_ref()])
+    }
+
+    /// Like [`Members::found`], from a backup and with a copy of this token key.
+    ///
+    /// # Panics
+    ///
+    /// The files can't be written, or the server does not lead.
+    pub fn restored(count: usize, backup: &Path, token_key: &Path) -> Self {
+        let members = Self::new(count);
+        fs::copy(token_key, members.path().join("token.key")).expect("the key can be copied");
+        members.founded_by(&["--restore".as_ref(), backup.as_ref()])
+    }
+
+    fn founded_by(self, arguments: &[&OsStr]) -> Self {
+        let (count, mut members) = (self.running.len(), self);
         for member in 1..=count {
             let mut text = members.listening(member);
             if member > 1 {
@@ -134,7 +150,7 @@ impl Members {
             fs::write(members.config_file(member), text).expect("the file can be written");
         }
         let mut first = members.command(1);
-        members.start_by(1, first.arg("--bootstrap"));
+        members.start_by(1, first.args(arguments));
         members.leader(PATIENCE);
         members
     }

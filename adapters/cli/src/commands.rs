@@ -8,7 +8,7 @@ use crate::args::{
 use crate::exit::Exit;
 use crate::{
     bench, change, config, doctor, force, history, items, limit, lists, lock, login, manual,
-    member, push, serve, token_key, top, user, verbs, verify, write,
+    member, push, serve, snapshot, token_key, top, user, verbs, verify, write,
 };
 use clap::{Parser, Subcommand};
 use std::process::ExitCode;
@@ -33,7 +33,7 @@ More commands, each with its own --help:
   Locks      renew resize cancel explain write observe queue history watch
   Work       limit push work items
   Storage    verify gate
-  Operators  revoke force-unlock kill sessions member user config zone
+  Operators  revoke force-unlock kill sessions member user config zone snapshot
   Shell      login logout completion man"
 )]
 pub(crate) struct Cli {
@@ -120,6 +120,9 @@ Examples:
   tenure zone prod state=draining               # refuse new locks; open ends that
   tenure zone prod rate=500                     # new locks and sessions a second, at each server")]
     Zone(ZoneSet),
+    /// Save a backup of the cluster, or check one.
+    #[command(subcommand)]
+    Snapshot(snapshot::SnapshotVerb),
     /// Measure lock cycles per second, on temporary servers or on yours.
     Bench(bench::Bench),
     /// Make the token key that the servers of a cluster share, or replace it while they run.
@@ -168,6 +171,7 @@ pub(crate) fn run(verb: CliCommand) -> Result<ExitCode, Exit> {
         CliCommand::Login(words) => wait(login::login(&words))?,
         CliCommand::Logout => login::logout()?,
         CliCommand::User(words) => wait(user::user(&words))?,
+        CliCommand::Snapshot(words) => wait(snapshot::snapshot(&words))?,
         CliCommand::Zone(words) => wait(config::zone(&words))?,
     }
     Ok(ExitCode::SUCCESS)

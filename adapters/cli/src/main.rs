@@ -35,6 +35,7 @@ mod reach;
 mod serve;
 mod several;
 mod shown;
+mod snapshot;
 mod table;
 mod token_key;
 mod top;

@@ -58,6 +58,7 @@ fn settings(serve: &Serve) -> Result<(Settings, Option<String>), Exit> {
     for (flag, path) in [
         ("--config", &serve.config),
         ("--data", &serve.data),
+        ("--restore", &serve.restore),
         ("--token-file", &serve.token_file),
         ("--token-key", &serve.token_key),
     ] {
@@ -71,7 +72,8 @@ fn settings(serve: &Serve) -> Result<(Settings, Option<String>), Exit> {
         let at = (listen, serve.advertise.as_deref());
         let mut settings = Settings::at(at, origin, data, token_key).map_err(Exit::config)?;
         settings.names.clone_from(&serve.names);
-        let founded = serve.bootstrap.then(|| founded(&settings));
+        let founds = serve.bootstrap || serve.restore.is_some();
+        let founded = founds.then(|| founded(&settings));
         return Ok((settings, founded));
     }
     if let Some(path) = &serve.config {
@@ -80,7 +82,15 @@ fn settings(serve: &Serve) -> Result<(Settings, Option<String>), Exit> {
             let founds = settings.bootstrap();
             founds.map_err(Exit::about(Code::Config, path.display()))?;
         }
+        if let Some(backup) = &serve.restore {
+            let restores = settings.restore(backup.clone());
+            restores.map_err(Exit::about(Code::Config, path.display()))?;
+        }
         return Ok((settings, None));
+    }
+    if serve.restore.is_some() {
+        let what = "--restore needs --listen HOST:PORT and --data DIR, or --config FILE";
+        return Err(Exit::usage(what));
     }
     if !serve.dev {
         let what = "add --dev for a development server, or --config FILE for a member of a cluster";
@@ -120,6 +130,9 @@ fn token_key(serve: &Serve, data: &Path, origin: &ClusterSource) -> Result<Token
 fn origin(serve: &Serve) -> Result<ClusterSource, Exit> {
     if serve.bootstrap {
         return Ok(ClusterSource::Bootstrap(None));
+    }
+    if let Some(backup) = &serve.restore {
+        return Ok(ClusterSource::Restore(backup.clone()));
     }
     if serve.join.is_empty() {
         return Ok(ClusterSource::Remembered);
@@ -275,6 +288,9 @@ fn not_started(serve: &Serve, error: StartError) -> Exit {
         | StartError::WrongData(_)
         | StartError::Config { .. }
         | StartError::NotEmpty { .. }
+        | StartError::RestoreOver(_)
+        | StartError::RestoreKey(_)
+        | StartError::Backup(_)
         | StartError::Alone { .. }
         | StartError::Empty { .. }
         | StartError::Founder(_)

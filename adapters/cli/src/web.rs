@@ -5,20 +5,26 @@ use crate::config::text;
 use crate::exit::{Code, Exit};
 use crate::{print, reach, verbs, way};
 use serde_json::Value;
+use std::fs::File;
+use std::io::{self, Seek as _, Write as _};
 use std::time::Duration;
 use tenure_core::time::HostTime;
 use tenure_core::values::Address;
 use tenure_rt::net::Dialer;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{clock, spawn};
-use tenure_server::ask::ask_at;
 pub(crate) use tenure_server::ask::{Ask, escaped};
+use tenure_server::ask::{Download, ask_at};
 
 /// How long to wait for further servers after the first has answered.
 const LATE: Duration = Duration::from_millis(200);
 
 /// How long to wait for an answer that needs no majority.
 const STALE_PATIENCE: Duration = Duration::from_secs(4);
+
+/// How long a server may be silent while it sends a file. It writes a whole snapshot before the first
+/// byte.
+const DOWNLOAD_SILENCE: Duration = Duration::from_secs(60);
 
 /// The path of a resource in the zone.
 pub(crate) fn in_zone(service: &Service, path: &str) -> String {
@@ -59,6 +65,66 @@ pub(crate) async fn get_at(
     path: &str,
 ) -> Result<Value, Exit> {
     ask_first(addresses, clock::now().plus(patience), &Ask::get(path)).await
+}
+
+/// Writes a resource into an empty file, from the first server that sends all of it. The inner error
+/// is that of the file.
+pub(crate) async fn download(
+    service: &Service,
+    path: &str,
+    to: &mut File,
+) -> Result<io::Result<()>, Exit> {
+    let until = clock::now().plus(service.patience());
+    let addresses = addresses(service).await?;
+    let api_key = way::api_key();
+    let ask = Ask {
+        api_key: api_key.as_deref(),
+        ..Ask::get(path)
+    };
+    let mut failures = Vec::new();
+    for http in the_living(way::dialer(), &addresses, until).await {
+        match download_from(&http, &ask, to).await {
+            Ok(Downloaded::File(written)) => return Ok(written),
+            Ok(Downloaded::Problem(status @ (429 | 500..), body)) => {
+                failures.push(format!("{http}: {}", refused(status, &body).message));
+            }
+            Ok(Downloaded::Problem(status, body)) => return Err(refused(status, &body)),
+            Err(error) => failures.push(format!("{http}: {error}")),
+        }
+    }
+    Err(Exit::new(Code::NoService, failures.join("; ")).with_reason())
+}
+
+/// What a server answered to the request for a file.
+enum Downloaded {
+    /// The file, and whether it could be written.
+    File(io::Result<()>),
+    /// The status and the document of an error.
+    Problem(u16, Value),
+}
+
+async fn download_from(http: &str, ask: &Ask<'_>, to: &mut File) -> io::Result<Downloaded> {
+    let mut answer = in_time(Download::begin(way::dialer(), http, ask)).await?;
+    if answer.status() != 200 {
+        let status = answer.status();
+        return Ok(Downloaded::Problem(
+            status,
+            in_time(answer.document()).await?,
+        ));
+    }
+    // Another server may have sent a part.
+    let mut written = to.set_len(0).and_then(|()| to.rewind());
+    while written.is_ok()
+        && let Some(piece) = in_time(answer.piece()).await?
+    {
+        written = to.write_all(&piece);
+    }
+    Ok(Downloaded::File(written))
+}
+
+async fn in_time<T>(step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    let done = clock::timeout(DOWNLOAD_SILENCE, step).await;
+    done.unwrap_or_else(|| Err(io::Error::other("no answer in time")))
 }
 
 /// Reads a part of the shared configuration, to print it. An operator with the token key needs it

@@ -22,8 +22,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 use tenure_core::ids::{ClusterId, Slot, SnapshotId};
+use tenure_core::machine::Machine;
 use tenure_core::wal::snapshot::{Contents, END_BYTES, Encoder, SnapshotReader, chunks_at_end};
 
+/// The folder of the snapshots in a data directory.
+const FOLDER: &str = "snap";
 /// How many snapshots are kept: the newest, and the one before, from which the log continues.
 const KEPT: usize = 2;
 /// A snapshot is synced in steps while it is written. The sync of a group goes to the same disk, so
@@ -81,7 +84,7 @@ impl SnapshotFiles {
     ) -> Result<Self, DiskError> {
         let keeper = Self {
             cluster,
-            folder: dir.join("snap"),
+            folder: dir.join(FOLDER),
             unfinished: dir.join("tmp"),
             files,
             shared,
@@ -194,6 +197,21 @@ impl SnapshotFiles {
         self.shared.or_fail(pruned).map(|()| Kept::Durable)
     }
 
+    /// Makes a snapshot of `state` the only one, in a directory that is being created. Snapshots that
+    /// an interrupted restore left are removed in any case.
+    pub(crate) fn begin_with(&mut self, state: Option<&mut Machine>) -> Result<(), DiskError> {
+        self.prune(0, &[])?;
+        let Some(state) = state else {
+            return Ok(());
+        };
+        let slot = state.applied();
+        let (id, chunks) = state.write_snapshot(|index, bytes| self.chunk(slot, index, bytes))?;
+        match self.done(id, chunks, &[])? {
+            Kept::Durable => Ok(()),
+            Kept::GivenUp(why) => Err(DiskError::SnapshotRefused(self.path(id), why)),
+        }
+    }
+
     /// Reads a chunk of a snapshot. `None` if there is no such snapshot or chunk.
     ///
     /// # Errors
@@ -303,7 +321,12 @@ impl SnapshotFiles {
     }
 
     pub(crate) fn path(&self, id: SnapshotId) -> PathBuf {
-        self.folder.join(format!("{id}.snap"))
+        self.folder.join(name_of(id))
+    }
+
+    /// The file of a durable snapshot in the data directory `dir`.
+    pub fn path_in(dir: &Path, id: SnapshotId) -> PathBuf {
+        dir.join(FOLDER).join(name_of(id))
     }
 
     fn begin(&self, slot: Slot) -> Result<UnfinishedSnapshot, DiskError> {
@@ -420,6 +443,10 @@ impl SnapshotFiles {
     }
 }
 
+fn name_of(id: SnapshotId) -> String {
+    format!("{id}.snap")
+}
+
 /// Reads the number of a snapshot from the name of its file: the slot, and the hash in sixteen
 /// hexadecimal digits.
 fn id_of(name: &str) -> Option<SnapshotId> {
@@ -429,5 +456,5 @@ fn id_of(name: &str) -> Option<SnapshotId> {
         hash: u64::from_str_radix(hash, 16).ok()?,
     };
     // Only names that this server writes: without sign, leading zeros or capital letters.
-    (format!("{id}.snap") == name).then_some(id)
+    (name_of(id) == name).then_some(id)
 }

@@ -20,6 +20,7 @@ use std::sync::mpsc::SyncSender;
 use std::thread;
 use std::time::Duration;
 use tenure_core::ids::{ClusterId, Incarnation, NodeId, SegmentNo, SnapshotId};
+use tenure_core::machine::Machine;
 use tenure_core::replica::record::Recovered;
 use tenure_core::wal::recovery::{Floor, Recovery, Tail};
 use tenure_core::wal::superblock::{self, Durable, Superblock};
@@ -90,18 +91,35 @@ impl Disk {
         config: Bytes,
         options: &DiskOptions,
     ) -> Result<(), DiskError> {
+        Self::format_with(dir, identity, config, None, options)
+    }
+
+    /// Like [`Disk::format`], with a snapshot of `state`. The superblock gets its name last, so a
+    /// crash leaves no server that starts without the state.
+    ///
+    /// # Errors
+    ///
+    /// As for [`Disk::format`]; or there is no room for the snapshot.
+    pub fn format_with(
+        dir: &Path,
+        identity: LogIdentity,
+        config: Bytes,
+        state: Option<&mut Machine>,
+        options: &DiskOptions,
+    ) -> Result<(), DiskError> {
         let files = Files::new(options.trace.clone());
         let segments = Segments::of(dir, files.clone());
         let made = fs::create_dir_all(segments.folder());
         made.map_err(DiskError::io("made", segments.folder()))?;
-        let _lock = DirectoryLock::take(dir)?;
+        let lock = Arc::new(DirectoryLock::take(dir)?);
         if Self::is_formatted(dir) {
             return Err(DiskError::AlreadyFormatted(dir.to_owned()));
         }
         let unfinished = dir.join(UNFINISHED);
+        let was_interrupted = unfinished.exists();
         for number in segments.list()? {
             // Segments without a superblock are expected only after an interrupted call.
-            if !unfinished.exists() {
+            if !was_interrupted {
                 return Err(DiskError::SuperblockMissing(dir.to_owned()));
             }
             segments.remove(number)?;
@@ -111,6 +129,11 @@ impl Disk {
         files.sync_folder(dir)?;
         let number = SegmentNo::new(1);
         segments.make(number, options.sizes.of(number))?;
+        if state.is_some() || was_interrupted {
+            let (files, lock) = (files.clone(), Arc::clone(&lock));
+            SnapshotFiles::open(dir, identity.cluster, files, Arc::default(), lock)?
+                .begin_with(state)?;
+        }
         files.rename(&unfinished, &dir.join(SUPERBLOCK))?;
         files.sync_folder(dir)?;
         dir.parent()

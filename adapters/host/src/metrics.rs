@@ -342,6 +342,7 @@ const fn refusal(reply: &Reply) -> Option<Code> {
         | Reply::Items { .. }
         | Reply::Queues { .. }
         | Reply::Servers { .. }
+        | Reply::Snapshot { .. }
         | Reply::Me { .. } => None,
     }
 }

@@ -123,6 +123,90 @@ pub async fn text_at(dialer: &Dialer, name: &str, ask: &Ask<'_>) -> io::Result<(
     Ok((status, String::from_utf8_lossy(body).into_owned()))
 }
 
+/// An answer whose body is read piece by piece, since it may be a long file.
+pub struct Download {
+    stream: Stream,
+    status: u16,
+    /// The bytes of the body that have arrived and were not taken.
+    arrived: BytesMut,
+    /// The bytes that the header `Content-Length` announced and that were not taken.
+    left: usize,
+}
+
+impl Download {
+    /// Sends a request like [`ask_at`], and reads the head of the answer.
+    ///
+    /// # Errors
+    ///
+    /// No server answers, or the answer is not HTTP with a stated length.
+    pub async fn begin(dialer: &Dialer, name: &str, ask: &Ask<'_>) -> io::Result<Self> {
+        let mut stream = connect(dialer, &resolve_all(name).await?).await?;
+        stream.write_all(&mut ask.bytes(name)).await?;
+        let mut arrived = BytesMut::new();
+        let unreadable = || io::Error::other("the answer is no HTTP with a Content-Length");
+        loop {
+            if let Some((status, body)) = split(&arrived) {
+                let head = arrived.split_to(arrived.len() - body.len());
+                let left = content_length(&head).ok_or_else(unreadable)?;
+                return Ok(Self {
+                    stream,
+                    status,
+                    arrived,
+                    left,
+                });
+            }
+            if arrived.len() > ANSWER_BYTES_MAX || stream.read(&mut arrived).await? == 0 {
+                return Err(unreadable());
+            }
+        }
+    }
+
+    /// The status of the answer.
+    pub const fn status(&self) -> u16 {
+        self.status
+    }
+
+    /// The next piece of the body. `None` after the last one.
+    ///
+    /// # Errors
+    ///
+    /// The connection ended before the body.
+    pub async fn piece(&mut self) -> io::Result<Option<BytesMut>> {
+        if self.left == 0 {
+            return Ok(None);
+        }
+        if self.arrived.is_empty() && self.stream.read(&mut self.arrived).await? == 0 {
+            return Err(io::Error::other("the answer is cut off"));
+        }
+        let piece = self.arrived.split_to(self.left.min(self.arrived.len()));
+        self.left -= piece.len();
+        Ok(Some(piece))
+    }
+
+    /// The whole body, as the document of an error.
+    ///
+    /// # Errors
+    ///
+    /// The body is cut off, too long, or no JSON.
+    pub async fn document(mut self) -> io::Result<Value> {
+        if self.left > ANSWER_BYTES_MAX {
+            return Err(io::Error::other("the answer is too long"));
+        }
+        let mut body = Vec::new();
+        while let Some(piece) = self.piece().await? {
+            body.extend_from_slice(&piece);
+        }
+        Ok(serde_json::from_slice(&body)?)
+    }
+}
+
+fn content_length(head: &[u8]) -> Option<usize> {
+    let lines = std::str::from_utf8(head).ok()?.lines();
+    let mut fields = lines.filter_map(|line| line.split_once(':'));
+    let (_, length) = fields.find(|(name, _)| name.eq_ignore_ascii_case("content-length"))?;
+    length.trim().parse().ok()
+}
+
 async fn ask_on(stream: Stream, host: &str, ask: &Ask<'_>) -> io::Result<(u16, Value)> {
     let answer = answer_on(stream, host, ask).await?;
     parse(&answer).ok_or_else(|| io::Error::other("the answer is no HTTP with JSON in it"))

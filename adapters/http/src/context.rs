@@ -15,6 +15,7 @@ use crate::params::Params;
 use crate::problem::Problem;
 use crate::pulse::Pulse;
 use crate::secure::Certificate;
+use crate::serve::SnapshotPath;
 use crate::survey::Survey;
 use crate::turns::Turns;
 use axum::http::HeaderMap;
@@ -56,6 +57,7 @@ pub(crate) struct AppState {
     pub(crate) keyring: Keyrings,
     /// The certificates that an operator provided.
     pub(crate) given: Given,
+    pub(crate) snapshot_path: SnapshotPath,
     pub(crate) metrics: Arc<HttpMetrics>,
     pub(crate) survey: Survey,
     /// Pages of events that listeners share.

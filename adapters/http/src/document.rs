@@ -62,7 +62,17 @@ pub(crate) fn document(
     serde_json::to_writer(&mut bytes, body).expect("a document of ours is always JSON");
     // The newline keeps a shell's prompt off the last line.
     bytes.push(b'\n');
-    let mut response = Response::new(Body::from(bytes));
+    of_kind(status, kind, slot, Body::from(bytes))
+}
+
+/// Like [`document`], with a body that need not be JSON.
+pub(crate) fn of_kind(
+    status: StatusCode,
+    kind: HeaderValue,
+    slot: Option<Slot>,
+    body: Body,
+) -> Response {
+    let mut response = Response::new(body);
     *response.status_mut() = status;
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, kind);

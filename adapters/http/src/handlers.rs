@@ -10,6 +10,7 @@ pub(crate) mod locks;
 pub(crate) mod members;
 pub(crate) mod queues;
 pub(crate) mod sessions;
+pub(crate) mod snapshot;
 pub(crate) mod status;
 pub(crate) mod stream;
 pub(crate) mod tickets;

@@ -58,7 +58,7 @@ mod willow;
 
 pub use keyring::{Keyring, Keyrings, name_of};
 pub use secure::Secure;
-pub use serve::{ServeError, Served, check_address, serve, wait};
+pub use serve::{ServeError, Served, SnapshotPath, check_address, serve, wait};
 
 #[cfg(test)]
 mod tests;

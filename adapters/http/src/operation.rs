@@ -42,6 +42,8 @@ pub(crate) enum ResponseForm {
     JsonOrEvents(fn(&mut SchemaGenerator) -> Schema),
     /// Plain text.
     Text,
+    /// A file of this type.
+    File(&'static str),
 }
 
 /// A method of an address.
@@ -306,6 +308,7 @@ impl ApiOperation {
                 either
             }
             ResponseForm::Text => json!({"text/plain": text}),
+            ResponseForm::File(kind) => json!({kind: {}}),
         };
         let mut responses = Map::new();
         let mut add = |status: &str, about: &str, content: Value| {

@@ -20,13 +20,14 @@ use crate::handlers::queues::{
 use crate::handlers::sessions::{
     self, BelongingsBody, ClosedBody, KeptBody, OpenedBody, SessionsBody,
 };
+use crate::handlers::snapshot;
 use crate::handlers::status::{self, ServersBody, StatusBody};
 use crate::handlers::stream;
 use crate::handlers::tickets::{self, CancelledBody, PlaceBody, TicketsBody};
 use crate::handlers::users::{self, MeBody, NewKeyBody, UsersBody};
 use crate::handlers::verbs::{self, PassedBody, ResizedBody, TransferredBody, VerifiedBody};
 use crate::handlers::zones;
-use crate::operation::ResponseForm::{Json, JsonOrCreated, JsonOrEvents, JsonOrTicket, Text};
+use crate::operation::ResponseForm::{File, Json, JsonOrCreated, JsonOrEvents, JsonOrTicket, Text};
 use crate::operation::{ApiOperation, json_of, operations};
 use crate::problem::Problem;
 use crate::receipt::KeySet;
@@ -262,6 +263,9 @@ operations! {
     POST "/v1/cluster:transfer-leader" transferLeader, cluster::transfer_leader => Json(json_of::<ClusterBody>),
         "Transfer the lead",
         "Transfers the lead to the member `to`, or to the fittest one. The answer names the leader at that moment.";
+    GET "/v1/snapshot" saveSnapshot, snapshot::save => File(snapshot::BINARY),
+        "Save a backup", "The whole state, with everything that was answered before the request. The token key is not in it.",
+        refuses: &[codes::DISK_FULL];
     GET "/v1/config" showConfig, config::show => Json(json_of::<ConfigBody>),
         "Show the shared configuration",
         "Members, zones with their quotas, and settings of the cluster: the same at every server. The `ETag` is the last change.";

@@ -18,8 +18,10 @@ use prometheus::Registry;
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
+use tenure_core::ids::SnapshotId;
 use tenure_host::metrics::ConnectionRefusal;
 use tenure_host::{NodeSender, Published, Stopped};
 use tenure_rt::connection_limit::{ConnectionLimit, ConnectionPermit};
@@ -67,6 +69,9 @@ pub const fn check_address(address: SocketAddr) -> Result<(), ServeError> {
     }
 }
 
+/// Finds the file of a durable snapshot.
+pub type SnapshotPath = Box<dyn Fn(SnapshotId) -> PathBuf + Send + Sync>;
+
 /// What the HTTP server needs.
 pub struct Served {
     /// The configuration, as the node publishes it.
@@ -87,6 +92,8 @@ pub struct Served {
     pub given: Given,
     /// The metrics for `/metrics`.
     pub registry: Registry,
+    /// Finds the snapshots for backups.
+    pub snapshot_path: SnapshotPath,
 }
 
 /// Serves HTTP at `listener` until the node stops, and then until the waiting clients have their
@@ -113,6 +120,7 @@ pub async fn serve(listener: Listener, served: Served) -> Result<(), ServeError>
         dialer: served.dialer,
         keyring: served.keyring,
         given: served.given,
+        snapshot_path: served.snapshot_path,
         metrics: Arc::new(HttpMetrics::new(served.registry)),
         survey: Survey::default(),
         pages: Pages::default(),

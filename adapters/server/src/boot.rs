@@ -15,8 +15,14 @@ use tenure_rt::clock;
 /// An open data directory, with the state that its log and its newest snapshot hold.
 type Opened = (Disk, SnapshotFiles, Recovered, Option<Restored>);
 
-/// Opens the data directory, which must belong to this owner.
-pub(crate) fn open(dir: &Path, owner: Owner, seed: Seed) -> Result<Opened, StartError> {
+/// Opens the data directory, which must belong to this owner. `form` says how much of the state to
+/// restore.
+pub(crate) fn open(
+    dir: &Path,
+    owner: Owner,
+    seed: Seed,
+    form: fn(&Superblock) -> Form,
+) -> Result<Opened, StartError> {
     let options = DiskOptions {
         since_1970: clock::since_1970(),
         ..DiskOptions::default()
@@ -25,7 +31,7 @@ pub(crate) fn open(dir: &Path, owner: Owner, seed: Seed) -> Result<Opened, Start
     let newest = opening.newest().map(tracing::field::display);
     tracing::info!(newest, "the data directory is being opened");
     let restored = opening.beside_log(|opening| {
-        let restored = restore(opening, seed)?;
+        let restored = restore(opening, seed, form(opening.superblock()))?;
         if let Some(Restored { id, .. }) = &restored {
             tracing::info!(%id, "the newest snapshot is being restored");
         }
@@ -36,12 +42,11 @@ pub(crate) fn open(dir: &Path, owner: Owner, seed: Seed) -> Result<Opened, Start
     Ok((disk, keeper, recovered, restored))
 }
 
-fn restore(opening: &mut Opening, seed: Seed) -> Result<Option<Restored>, DiskError> {
+fn restore(opening: &mut Opening, seed: Seed, form: Form) -> Result<Option<Restored>, DiskError> {
     let Some(id) = opening.newest() else {
         return Ok(None);
     };
-    let restore = Restore::new(id, Limits::default(), seed);
-    let mut restore = restore.in_form(form_of(opening.superblock()));
+    let mut restore = Restore::new(id, Limits::default(), seed).in_form(form);
     let take = |chunk: &[u8]| restore.chunk(chunk).map_err(|error| error.to_string());
     let chunks = opening.read_snapshot(take)?;
     let machine = restore.finish();
@@ -55,7 +60,7 @@ fn restore(opening: &mut Opening, seed: Seed) -> Result<Option<Restored>, DiskEr
 }
 
 /// The part of the state that this server keeps in the epoch of its superblock.
-fn form_of(superblock: &Superblock) -> Form {
+pub(crate) fn form_of(superblock: &Superblock) -> Form {
     let membership = superblock.membership.clone();
     // An unreadable configuration is reported later, when the first configuration itself is needed.
     let genesis = || Shared::parse(&superblock.config).map(|genesis| genesis.membership());

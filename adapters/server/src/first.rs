@@ -1,9 +1,10 @@
 //! The first start of a server, which creates a data directory with an owner.
 //!
 //! An empty directory may belong to a new cluster, to a new member, or to a server whose disk was
-//! lost. Only the operator knows which. So `[members]`, `--bootstrap`, `[join]` or `--dev` must say
-//! it.
+//! lost. Only the operator knows which. So `[members]`, `--bootstrap`, `--restore`, `[join]` or
+//! `--dev` must say it.
 
+use crate::backup::Backup;
 use crate::founding_file;
 use crate::join;
 use crate::key::{self, TokenKeyError};
@@ -11,9 +12,11 @@ use crate::members_file;
 use crate::server::StartError;
 use crate::settings::{ClusterSource, Settings, TokenKey};
 use std::io;
+use std::path::Path;
 use tenure_core::bootstrap::Bootstrap;
 use tenure_core::config::{Config, Member, Shared};
 use tenure_core::ids::{ClusterId, Incarnation, NodeId};
+use tenure_core::machine::Machine;
 use tenure_core::node::Secrets;
 use tenure_disk::{DirectoryLock, Disk, DiskOptions, Owner};
 use tenure_rt::net::{Dialer, Listener};
@@ -41,6 +44,7 @@ pub(crate) async fn owner(
         founding_file::remove(dir);
         return match &settings.origin {
             ClusterSource::Bootstrap(_) => Err(StartError::NotEmpty(dir.clone())),
+            ClusterSource::Restore(_) => Err(StartError::RestoreOver(dir.clone())),
             ClusterSource::Listed(config) | ClusterSource::Dev(config) => Ok(Owner {
                 cluster: config.cluster(),
                 node: config.me(),
@@ -48,6 +52,7 @@ pub(crate) async fn owner(
             ClusterSource::Join(_) | ClusterSource::Remembered => Ok(owner),
         };
     }
+    let mut restored = None;
     let (node, genesis, incarnation) = match &settings.origin {
         ClusterSource::Listed(config) | ClusterSource::Dev(config)
             if config.members().len() > 1 =>
@@ -63,6 +68,11 @@ pub(crate) async fn owner(
         }
         ClusterSource::Bootstrap(None) => {
             let (node, genesis) = found_alone(&settings.member)?;
+            (node, genesis, draw()?)
+        }
+        ClusterSource::Restore(file) => {
+            let (node, genesis) = found_alone(&settings.member)?;
+            restored = Some(restore(settings, file, &genesis)?);
             (node, genesis, draw()?)
         }
         ClusterSource::Join(how) => {
@@ -81,7 +91,8 @@ pub(crate) async fn owner(
     let cluster = genesis.cluster();
     let owner = Owner { cluster, node };
     let identity = owner.identity(incarnation);
-    Disk::format(dir, identity, genesis.encode(), &DiskOptions::default())?;
+    let (config, options) = (genesis.encode(), DiskOptions::default());
+    Disk::format_with(dir, identity, config, restored.as_mut(), &options)?;
     founding_file::remove(dir);
     Ok(owner)
 }
@@ -93,6 +104,15 @@ pub(crate) fn known_key(settings: &Settings) -> Result<Option<Secrets>, TokenKey
         TokenKey::Own(path) if !path.exists() => Ok(None),
         key => key::load(key).map(Some),
     }
+}
+
+/// The first state of the new cluster `genesis`, from a backup. The operator must provide a token key:
+/// with a new one that was made by mistake, no API key would work.
+fn restore(settings: &Settings, file: &Path, genesis: &Shared) -> Result<Machine, StartError> {
+    let backup = Backup::read(file)?;
+    let no_key = || StartError::RestoreKey(settings.token_key.path().to_owned());
+    let secrets = known_key(settings)?.ok_or_else(no_key)?;
+    Ok(backup.restore(genesis, &secrets)?)
 }
 
 /// Waits until all members of the list are there and agree, and stores the IDs of their data

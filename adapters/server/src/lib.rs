@@ -1,5 +1,6 @@
 //! Starts a server from its configuration.
 
+pub mod backup;
 mod boot;
 mod files;
 mod find;

@@ -16,6 +16,7 @@ use crate::web::{Serving, Web};
 use prometheus::Registry;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
 use tenure_core::config::{Config, Shared};
 use tenure_core::ids::{Boot, Fence, NodeId, Seed};
 use tenure_core::node;
@@ -23,10 +24,10 @@ use tenure_core::node::{Node, Secrets};
 use tenure_core::replica::record::Recovered;
 use tenure_core::values::Address;
 use tenure_core::wire::peer::PeerHandshake;
-use tenure_disk::{Counting, Disk, Owner};
+use tenure_disk::{Counting, Disk, Owner, SnapshotFiles};
 use tenure_host::metrics::shown;
 use tenure_host::{Host, HostError, HostOptions, Metrics, NodeSender, Published, Status, SyncMode};
-use tenure_http::Served;
+use tenure_http::{Served, SnapshotPath};
 use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::net::{Dialer, Listener, is_local, resolve};
 use tenure_rt::sync::watch;
@@ -68,7 +69,8 @@ impl Server {
         let listening = Listening::begin(settings).await?;
         let (listening, early, owner) = first_start(settings, listening).await?;
         let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
-        let (disk, keeper, recovered, restored) = boot::open(&settings.data, owner, seed)?;
+        let (disk, keeper, recovered, restored) =
+            boot::open(&settings.data, owner, seed, boot::form_of)?;
         let secrets = key::load(&settings.token_key)?;
         let (listening, security) = listening.secured(early, &secrets, settings)?;
 
@@ -106,6 +108,7 @@ impl Server {
             dialer: security.dialer(),
             given: listening.given.clone(),
             registry,
+            snapshot_path: snapshot_path(settings.data.clone()),
         };
         let web = listening.web.serve(served, rotation);
         check_key(settings, config, (&secrets, &security)).await?;
@@ -182,6 +185,10 @@ fn options(config: &Config, metrics: Metrics) -> HostOptions {
         sync: SyncMode::Adaptive,
         metrics,
     }
+}
+
+fn snapshot_path(data: PathBuf) -> SnapshotPath {
+    Box::new(move |id| SnapshotFiles::path_in(&data, id))
 }
 
 /// The initial state of the cluster, for a node without a log.

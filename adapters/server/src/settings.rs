@@ -177,8 +177,23 @@ impl Settings {
                 );
             }
             ClusterSource::Remembered => None,
-            ClusterSource::Bootstrap(_) => return Ok(()),
+            ClusterSource::Bootstrap(_) | ClusterSource::Restore(_) => return Ok(()),
         });
+        Ok(())
+    }
+
+    /// Lets this server found a new cluster from the backup in `file`.
+    ///
+    /// # Errors
+    ///
+    /// The settings name another cluster. The text says what to do.
+    pub fn restore(&mut self, file: PathBuf) -> Result<(), &'static str> {
+        if self.origin != ClusterSource::Remembered {
+            return Err(
+                "--restore creates a new cluster of one server, which others join: use `[listen]`, without `cluster`, `id`, `[members]` and `[join]`",
+            );
+        }
+        self.origin = ClusterSource::Restore(file);
         Ok(())
     }
 
@@ -273,7 +288,9 @@ impl Settings {
             ClusterSource::Listed(_) | ClusterSource::Dev(_) | ClusterSource::Join(_) => {
                 self.origin
             }
-            ClusterSource::Bootstrap(_) | ClusterSource::Remembered => ClusterSource::Remembered,
+            ClusterSource::Bootstrap(_) | ClusterSource::Restore(_) | ClusterSource::Remembered => {
+                ClusterSource::Remembered
+            }
         };
         Self { origin, ..self }
     }

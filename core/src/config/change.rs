@@ -304,6 +304,24 @@ impl Shared {
         shared.noted(self.mark(), at, stamp, "", Change::Epoch(next.clone()))
     }
 
+    /// The configuration of the new cluster `genesis`, which is restored from a backup with this one.
+    /// It has the zones, users and policy, as if they were set at slot `at`.
+    pub fn inherited_by(&self, genesis: &Self, at: Slot, stamp: ClusterTime) -> Self {
+        let policy = Policy {
+            members_min: 0,
+            ..self.policy.clone()
+        };
+        let inherited = Self {
+            zones: self.zones.clone(),
+            closed: self.closed.clone(),
+            rates: self.rates.clone(),
+            rights: self.rights.clone(),
+            policy: policy.clone(),
+            ..genesis.clone()
+        };
+        inherited.noted(genesis.mark(), at, stamp, "restore", Change::Policy(policy))
+    }
+
     /// The new epoch works, so the voters that left before it are no longer needed (rule 30).
     pub fn forget_leaving(&mut self) {
         self.leaving.clear();

@@ -181,6 +181,23 @@ impl Machine {
         Some(slice)
     }
 
+    /// Writes a whole snapshot of the present state, and passes each chunk with its number to `put`.
+    /// Returns the snapshot's id and the number of its chunks.
+    pub fn write_snapshot<E>(
+        &mut self,
+        mut put: impl FnMut(u32, &[u8]) -> Result<(), E>,
+    ) -> Result<(SnapshotId, u32), E> {
+        self.open_snapshot();
+        loop {
+            match self.snapshot_slice(usize::MAX) {
+                Some(Slice::More) => {}
+                Some(Slice::Chunk { index, bytes, .. }) => put(index, &bytes)?,
+                Some(Slice::Done { id, chunks }) => return Ok((id, chunks)),
+                None => panic!("a snapshot is open until it is done"),
+            }
+        }
+    }
+
     /// Writes the next group of the section, or moves to the next section. Returns the work done,
     /// in records; everything else counts as one record.
     fn sweep_group(&mut self, to: &mut Sweeping) -> usize {

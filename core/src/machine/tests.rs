@@ -42,6 +42,7 @@ mod revoke;
 mod sessions;
 mod settle;
 mod snapshots;
+mod successor;
 mod transfer;
 mod turns;
 mod unheard;

@@ -164,6 +164,21 @@ impl Machine {
         self.tickets.len()
     }
 
+    /// The number of locks with data on them, in all zones.
+    pub fn metadata_len(&self) -> usize {
+        self.metadata.len()
+    }
+
+    /// The number of limits and overrides in all zones.
+    pub fn limits_len(&self) -> usize {
+        self.rules.len()
+    }
+
+    /// The number of items in all work queues.
+    pub fn items_len(&self) -> usize {
+        self.items.len()
+    }
+
     /// The number of stored requests with keys in all zones.
     pub fn requests_len(&self) -> usize {
         self.requests.len()

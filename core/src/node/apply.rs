@@ -362,6 +362,7 @@ impl Node {
     pub(super) fn gone(&mut self, tag: Tag, returns: bool) {
         self.reads.gone(tag);
         self.watches.gone(tag);
+        self.backups.gone(tag);
         let Some(abandoned) = self.pending.gone(tag, returns) else {
             return;
         };

@@ -285,6 +285,8 @@ pub enum Watched {
 pub enum Query {
     /// The shared configuration.
     Config,
+    /// A snapshot of the whole state, for a backup.
+    Snapshot,
     /// The state of one lock.
     Inspect {
         /// The lock.

@@ -382,6 +382,11 @@ pub enum Reply {
         /// How much of its quota each zone uses, ordered by the zones' IDs.
         used: Vec<Used>,
     },
+    /// A durable snapshot for a backup.
+    Snapshot {
+        /// The snapshot.
+        id: SnapshotId,
+    },
     /// A list of sessions.
     Sessions {
         /// One page of the list.

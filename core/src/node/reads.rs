@@ -174,6 +174,9 @@ impl Node {
         query: &Query,
         stamp: ClusterTime,
     ) {
+        if matches!(query, Query::Snapshot) && self.await_snapshot(tag) {
+            return;
+        }
         let reply = self.look(by, query, stamp);
         if let (Query::Verify(verify), Reply::Failed(Failure::BadProof)) = (query, &reply) {
             let (key, fence) = (verify.key.clone(), verify.fence);
@@ -191,6 +194,7 @@ impl Node {
                 stamp,
                 used: self.machine.used(),
             },
+            Query::Snapshot => self.backup(),
             Query::Inspect { key } => {
                 let mut view = query::inspect(&self.machine, zone, key, stamp);
                 leave_out(&mut view, sight);

@@ -109,6 +109,7 @@ fn need(ask: &Ask) -> RequiredRight<'_> {
 fn need_of_question(query: &Query) -> RequiredRight<'_> {
     match query {
         Query::Config => RequiredRight::Everything(Verb::Read),
+        Query::Snapshot => RequiredRight::Everything(Verb::Admin),
         Query::Inspect { key } => locks(Verb::Read, [key]),
         Query::Verify(verify) => locks(Verb::Read, [&verify.key]),
         Query::Events(recall) => need_of_scope(&recall.of),

@@ -112,6 +112,11 @@ impl Snapshots {
         }
     }
 
+    /// The newest durable snapshot.
+    pub(super) const fn newest(&self) -> Option<SnapshotId> {
+        self.newest
+    }
+
     /// Slots up to here must not be read from the log.
     pub(super) const fn floor(&self) -> Slot {
         self.floor
@@ -191,7 +196,8 @@ impl Node {
 
     /// Produces one slice of the sweep, if it is time.
     pub(super) fn sweep(&mut self) {
-        if self.snapshots.is_idle() && self.snapshots.is_missed(self.now) {
+        let is_wanted = self.snapshots.is_missed(self.now) || !self.backups.is_empty();
+        if self.snapshots.is_idle() && is_wanted {
             self.open_snapshot();
         }
         let Making::Own(sweep) = &mut self.snapshots.making else {
@@ -299,6 +305,7 @@ impl Node {
         self.replica.on_snapshot_durable(id, storing.chunks);
         let before = self.snapshots.newest.replace(id);
         self.snapshots.missed = None;
+        self.answer_backups(id);
         if let Some(machine) = received {
             let membership = machine.shared().membership();
             if self.replica.install(id, membership, &mut self.effects) {
@@ -350,6 +357,7 @@ impl Node {
         if let Some(storing) = self.stored(id) {
             if storing.from.is_none() {
                 self.snapshots.miss(self.now);
+                self.fail_backups();
             }
             self.replica.reject_snapshot(id);
             self.report(OperatorEvent::SnapshotFailed { id });

@@ -21,6 +21,7 @@ use core::time::Duration;
 
 mod again;
 mod attached;
+mod backups;
 mod bound;
 mod configuration;
 mod digests;

@@ -80,6 +80,7 @@ impl Client {
             | Reply::Items { .. }
             | Reply::Queues { .. }
             | Reply::Servers { .. }
+            | Reply::Snapshot { .. }
             | Reply::Me { .. } => {
                 self.finish(attempt.op, scene);
             }

@@ -180,6 +180,7 @@ async fn serve(me: NodeId, statuses: Statuses) {
         dialer: Dialer::PLAIN,
         given: Default::default(),
         registry: Default::default(),
+        snapshot_path: Box::new(|id| id.to_string().into()),
     };
     drop(spawn(async {
         let ended = tenure_http::serve(for_http, served).await;

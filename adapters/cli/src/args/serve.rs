@@ -23,6 +23,9 @@ pub(crate) struct Serve {
     /// Create a new cluster with this server as its first member.
     #[arg(long, conflicts_with_all = ["dev", "join"])]
     pub(crate) bootstrap: bool,
+    /// Create a new cluster from a backup of `tenure snapshot save`, with this server as its first member. Stop the old cluster first.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["dev", "join", "bootstrap"])]
+    pub(crate) restore: Option<PathBuf>,
     /// Address for HTTP clients, if there is no configuration file. Native clients use the next port, other servers the one after that.
     #[arg(long, value_name = "HOST:PORT", conflicts_with_all = ["config", "dev"], requires = "data", value_parser = http)]
     pub(crate) listen: Option<Address>,

@@ -127,7 +127,9 @@ fn others(settings: &Settings) -> Vec<String> {
             let others = members.filter(|member| member.node != config.me());
             others.map(|member| member.http.clone()).collect()
         }
-        ClusterSource::Bootstrap(_) | ClusterSource::Remembered => Vec::new(),
+        ClusterSource::Bootstrap(_) | ClusterSource::Restore(_) | ClusterSource::Remembered => {
+            Vec::new()
+        }
     }
 }
 

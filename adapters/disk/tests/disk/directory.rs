@@ -1,15 +1,18 @@
 //! A data directory is created, opened, and refused with an error that names it.
 
 use crate::common::{
-    INCARNATION, OWNER, accepted, ballot, entry, format, fresh, open, put, slots, tiny,
+    INCARNATION, OWNER, accepted, ballot, begin, entry, format, fresh, open, put, slots, tiny,
 };
 use bytes::Bytes;
 use std::fs;
 use std::io;
 use tempfile::TempDir;
+use tenure_core::entry::{Entry, EntryKind};
 use tenure_core::ids::{Boot, ClusterId, NodeId, RecordNo, SegmentNo, Slot};
+use tenure_core::machine::Machine;
 use tenure_core::replica::record::Record;
-use tenure_disk::{Disk, DiskError, Owner, Space};
+use tenure_core::time::ClusterTime;
+use tenure_disk::{Disk, DiskError, DiskOptions, FileEvent, Owner, Space};
 
 #[test]
 fn what_was_synced_is_there_after_a_restart() {
@@ -238,4 +241,44 @@ fn no_server_opens_a_directory_whose_last_group_is_being_synced() {
     assert!(matches!(open(dir.path()), Err(DiskError::InUse { .. })));
     sealed.sync().unwrap();
     assert_eq!(slots(&open(dir.path()).unwrap().1), [1]);
+}
+
+/// A restore is interrupted after its snapshot, and the operator then founds an empty cluster.
+#[test]
+fn a_directory_with_a_state_is_no_server_until_the_state_is_durable() {
+    let dir = TempDir::new().unwrap();
+    let mut state = Machine::new();
+    let noop = Entry::new(EntryKind::Noop, ClusterTime::ZERO, &[]);
+    state.apply(Slot::new(1), &noop, &mut Vec::new());
+    let (trace, events) = std::sync::mpsc::sync_channel(1000);
+    let options = DiskOptions {
+        trace: Some(trace),
+        ..tiny()
+    };
+    let identity = OWNER.identity(INCARNATION);
+    Disk::format_with(
+        dir.path(),
+        identity,
+        Bytes::new(),
+        Some(&mut state),
+        &options,
+    )
+    .unwrap();
+    let renamed = events.try_iter().filter_map(|event| match event {
+        FileEvent::Renamed { to, .. } => Some(to),
+        _ => None,
+    });
+    assert_eq!(renamed.last(), Some(dir.path().join("superblock")));
+    assert_eq!(
+        begin(dir.path()).unwrap().newest().unwrap().slot,
+        Slot::new(1)
+    );
+
+    fs::rename(
+        dir.path().join("superblock"),
+        dir.path().join("superblock.new"),
+    )
+    .unwrap();
+    format(dir.path());
+    assert_eq!(begin(dir.path()).unwrap().newest(), None);
 }

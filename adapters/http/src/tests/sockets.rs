@@ -28,6 +28,7 @@ pub(super) fn served(world: &World) -> Served {
         keyring: keyring(&Secrets::new([7; 32]), None),
         dialer: Dialer::PLAIN,
         given: Given::default(),
+        snapshot_path: Box::new(|id| id.to_string().into()),
     }
 }
 

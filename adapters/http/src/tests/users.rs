@@ -268,7 +268,7 @@ fn allowed(operation: &str) -> [bool; 4] {
             [false, false, true, true]
         }
         "showConfig" | "listChanges" | "listMembers" | "listServers" | "showServer"
-        | "showMetrics" | "listUsers" => [false, false, false, true],
+        | "showMetrics" | "listUsers" | "saveSnapshot" => [false, false, false, true],
         "transferLeader" | "changePolicy" | "putZone" | "moveMember" | "removeMember"
         | "changeRole" | "drainMember" | "undrainMember" | "uninviteMember" | "addUser"
         | "removeUser" | "giveKey" | "allowUser" | "disallowUser" => [false, false, false, true],

@@ -218,6 +218,7 @@ impl World {
         drop(spawn(host.run()));
         let (gateway, _) = Gateway::open(&sender).await.expect("the host runs");
         let state = AppState {
+            snapshot_path: Box::new(|id| id.to_string().into()),
             gateway: Arc::clone(&gateway),
             config: published,
             genesis,

@@ -1,6 +1,7 @@
 //! Why a server did not start.
 
 use super::OWN_DESCRIPTORS;
+use crate::backup::BackupError;
 use crate::given::GivenFileError;
 use crate::join::JoinError;
 use crate::key::TokenKeyError;
@@ -53,6 +54,19 @@ pub enum StartError {
     /// The server was to found a cluster, but its data directory belongs to one already.
     #[error("{0} already belongs to a cluster: start without --bootstrap")]
     NotEmpty(PathBuf),
+    /// The server was to restore a backup, but its data directory belongs to a cluster already.
+    #[error(
+        "{0} already belongs to a cluster: start without --restore if the backup is restored, or restore into an empty directory"
+    )]
+    RestoreOver(PathBuf),
+    /// The server was to restore a backup, but has no token key.
+    #[error(
+        "a backup has no token key: copy that of the old cluster to {0}. If it is lost, make a new one with `tenure token-key {0}`"
+    )]
+    RestoreKey(PathBuf),
+    /// The backup can't be restored.
+    #[error(transparent)]
+    Backup(#[from] BackupError),
     /// The only listed member has no data. Either it never had any, or its disk was lost.
     #[error(
         "{0} is empty. If this server never had data, start it once with --bootstrap. Otherwise its \

@@ -15,6 +15,8 @@ pub enum ClusterSource {
     Listed(Box<Config>),
     /// It founds a new cluster alone. The cluster is the one in its file, or gets a random ID.
     Bootstrap(Option<Box<Config>>),
+    /// It founds a new cluster alone, with a random ID and the state of the backup in this file.
+    Restore(PathBuf),
     /// Like `Listed`, for development. Here a list of one member founds a cluster too, even if data
     /// was lost.
     Dev(Box<Config>),
@@ -30,7 +32,7 @@ impl ClusterSource {
         match self {
             Self::Listed(config) | Self::Dev(config) => Some(config),
             Self::Bootstrap(config) => config.as_deref(),
-            Self::Join(_) | Self::Remembered => None,
+            Self::Restore(_) | Self::Join(_) | Self::Remembered => None,
         }
     }
 }

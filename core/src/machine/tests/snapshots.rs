@@ -7,7 +7,7 @@ use crate::ids::SnapshotId;
 use alloc::vec;
 use proptest::prelude::*;
 
-mod one_of_each;
+pub(super) mod one_of_each;
 
 use one_of_each::{one_of_each, one_of_each_at};
 

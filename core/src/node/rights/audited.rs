@@ -1,10 +1,11 @@
-//! Requests for the audit log: refusals, what clients with the token key do, and changes of users.
+//! Requests for the audit log: refusals, what clients with the token key do, changes of users, and
+//! backups.
 
 use super::{Forbidden, RequiredRight, need};
 use crate::config::{Principal, Unauthenticated, Verb};
 use crate::ids::TraceId;
 use crate::machine::key::Key;
-use crate::node::input::{Admin, Ask, Request};
+use crate::node::input::{Admin, Ask, Query, Request};
 use crate::node::output::OperatorEvent;
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -31,7 +32,7 @@ pub enum Finding {
     /// The API key is unknown, or has ended.
     Unknown(Unauthenticated),
     /// It was allowed, and is logged because the client has the token key, or because it changes
-    /// rights.
+    /// rights or makes a backup.
     Allowed {
         /// The name of the user.
         user: String,
@@ -53,16 +54,17 @@ pub(super) fn note(request: &Request, finding: Finding) -> OperatorEvent {
 }
 
 /// Why an allowed request is logged, if it is: the client has the token key and does more than
-/// read, or the request changes users. Reads change nothing and a release needs only its token, so
+/// read, or the request changes users or makes a backup. Reads change nothing and a release needs only its token, so
 /// for those the line that the transport logs for each connection is enough.
 pub(super) fn allowed(request: &Request, user: &str, zone: &str) -> Option<Finding> {
     let is_of_users = matches!(&request.ask, Ask::Admin(Admin::Configure(change)) if change.change.is_of_rights());
+    let is_backup = matches!(request.ask, Ask::Read(Query::Snapshot));
     // A holder repeats these all the time.
     let is_everyday = matches!(
         request.ask,
         Ask::Renew { .. } | Ask::KeepAlive { .. } | Ask::Explain { .. }
     );
-    if is_everyday || request.principal != Principal::Root && !is_of_users {
+    if is_everyday || request.principal != Principal::Root && !is_of_users && !is_backup {
         return None;
     }
     let (verb, lock) = match need(&request.ask) {

@@ -128,11 +128,12 @@ fn past_of(lock: &str) -> EventQuery {
 }
 
 /// All queries.
-fn queries(lock: &str) -> [Query; 9] {
+fn queries(lock: &str) -> [Query; 10] {
     let key = || path(lock);
     let (fence, session, ticket) = (Fence::new(7), SessionId::new(7), TicketId::new(7));
     [
         Query::Config,
+        Query::Snapshot,
         Query::Inspect { key: key() },
         Query::Verify(Verify::fence(key(), fence)),
         Query::List(Listing::default()),
@@ -266,7 +267,7 @@ fn allowed(ask: &Ask) -> (&'static [Verb], bool) {
         Ask::Explain { ask, .. } => allowed(ask),
         Ask::Watch(watch) => (ANY, matches!(watch.what, Watched::Locks(_))),
         Ask::Read(query) | Ask::Stale(query) => match query {
-            Query::Config | Query::Explain(_) => (ADMIN, false),
+            Query::Config | Query::Snapshot | Query::Explain(_) => (ADMIN, false),
             Query::Inspect { .. } | Query::Verify(_) | Query::Events(_) => (ANY, true),
             Query::List(_)
             | Query::Limits(_)
@@ -297,7 +298,7 @@ fn kinds(asks: &[Ask]) -> usize {
 #[test]
 fn every_command_is_allowed_to_those_who_have_the_right_and_to_no_others() {
     let mut world = world();
-    assert_eq!(kinds(&samples("deploy/prod")), 49, "each command is tried");
+    assert_eq!(kinds(&samples("deploy/prod")), 51, "each command is tried");
     for lock in ["deploy/prod", "billing/7"] {
         for ask in samples(lock) {
             let (verbs, names_lock) = allowed(&ask);

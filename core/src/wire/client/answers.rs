@@ -230,7 +230,10 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config,
         } => put_had(out, belongings, tokens, *slot),
         Reply::Me { user, slot, .. } => put_user(out, user, *slot),
         // Only HTTP asks for these.
-        Reply::Config { .. } | Reply::Sessions { .. } | Reply::Waiting { .. } => n::CONFIGURE,
+        Reply::Config { .. }
+        | Reply::Snapshot { .. }
+        | Reply::Sessions { .. }
+        | Reply::Waiting { .. } => n::CONFIGURE,
         Reply::Failed(failure) => {
             put_code(out, codes::of_failure(failure), &failure.to_string());
             failed(open.execute)
@@ -291,6 +294,7 @@ fn put_read(out: &mut BytesMut, reply: &Reply) -> u16 {
         | Reply::SessionContents { .. }
         | Reply::Me { .. }
         | Reply::Config { .. }
+        | Reply::Snapshot { .. }
         | Reply::Sessions { .. }
         | Reply::Waiting { .. }
         | Reply::Failed(_) => panic!("the reply is of a query about locks"),

@@ -99,8 +99,9 @@ messages! {
     Query: put_query(out), query(registers, execute);
     put {
         Query::Events(recall) => put_recall(out, recall),
-        // Only HTTP asks the first three, and `EXPLAIN` is encoded as a request.
+        // Only HTTP asks the first four, and `EXPLAIN` is encoded as a request.
         Query::Config
+        | Query::Snapshot
         | Query::Sessions(_)
         | Query::Waiting(_)
         | Query::Explain(_) => n::CONFIGURE,

@@ -37,7 +37,7 @@ fn leave_some(world: &mut World) {
 }
 
 /// Does the same as [`one_of_each`] for a cluster at this level.
-pub(super) fn one_of_each_at(level: Level) -> Machine {
+pub(in crate::machine::tests) fn one_of_each_at(level: Level) -> Machine {
     let limits = Limits {
         expiry_batch: 1,
         snapshot_chunk_bytes: CHUNK_BYTES,

@@ -48,6 +48,8 @@ fn the_audit_log_hears_of_refusals_and_of_what_the_token_key_and_admins_do() {
         told(key_of("admin"), allow()),
         allowed("admin", Verb::Admin, None)
     );
+    let backup = told(key_of("admin"), Ask::Read(Query::Snapshot));
+    assert_eq!(backup, allowed("admin", Verb::Admin, None));
     // Each refusal is reported. The log itself limits the number of lines.
     for _ in 0..3 {
         let refused = told(key_of("read"), force());

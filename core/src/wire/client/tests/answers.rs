@@ -283,7 +283,10 @@ pub(super) fn heard_as(reply: Reply, is_stale: bool) -> ServerMessage {
         },
         Reply::Resumed => ServerMessage::Resumed { session: SESSION },
         Reply::SessionContents { .. } => had_as(reply),
-        Reply::Config { .. } | Reply::Sessions { .. } | Reply::Waiting { .. } => {
+        Reply::Config { .. }
+        | Reply::Snapshot { .. }
+        | Reply::Sessions { .. }
+        | Reply::Waiting { .. } => {
             panic!("only HTTP asks for it")
         }
         Reply::Lock { view, slot, stamp } => ServerMessage::Lock(at(slot, stamp), view),

@@ -1,0 +1,129 @@
+//! Backups: checks one, makes one from the data of a stopped server, and founds a cluster from one.
+//!
+//! A running cluster sends its backup over HTTP. A recovery after a lost majority is a backup from
+//! the data of one server, and its restore. So fences are raised in one place.
+
+use crate::key;
+use std::fs::File;
+use std::io::{self, BufReader, Read as _};
+use std::path::{Path, PathBuf};
+use tenure_core::config::Shared;
+use tenure_core::ids::{Fence, Seed};
+use tenure_core::machine::snapshot::{Restore, RestoreError};
+use tenure_core::machine::{Limits, Machine, RestoreTimes, WrongClock};
+use tenure_core::node::Secrets;
+use tenure_core::wal::backup::{BackupHeader, HEADER_BYTES, HeaderError, KeyMark};
+use tenure_core::wal::snapshot::{SnapshotDamage, SnapshotReader};
+use tenure_rt::clock;
+
+pub use survivor::{SurvivorError, save_from};
+
+mod survivor;
+mod text;
+
+/// Why a file can't be restored.
+#[derive(Debug, thiserror::Error)]
+#[error("{}: {problem}", path.display())]
+pub struct BackupError {
+    path: PathBuf,
+    problem: BackupProblem,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum BackupProblem {
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    #[error(transparent)]
+    Header(#[from] HeaderError),
+    #[error("the backup is damaged or cut off: {0}")]
+    Damaged(#[from] SnapshotDamage),
+    #[error(transparent)]
+    Content(#[from] RestoreError),
+    #[error(transparent)]
+    Clock(#[from] WrongClock),
+}
+
+/// A backup that was read to its end and checked.
+#[derive(Debug)]
+pub struct Backup {
+    path: PathBuf,
+    header: BackupHeader,
+    machine: Machine,
+}
+
+impl Backup {
+    /// Reads a backup, and checks every byte and the rules of its state.
+    ///
+    /// # Errors
+    ///
+    /// The file can't be read, is no backup, or is damaged.
+    pub fn read(path: &Path) -> Result<Self, BackupError> {
+        let path = path.to_owned();
+        match read(&path) {
+            Ok((header, machine)) => Ok(Self {
+                path,
+                header,
+                machine,
+            }),
+            Err(problem) => Err(BackupError { path, problem }),
+        }
+    }
+
+    /// What the backup says about itself.
+    pub const fn header(&self) -> &BackupHeader {
+        &self.header
+    }
+
+    /// The highest fence that the backup knows.
+    pub fn highest_fence(&self) -> Fence {
+        self.machine.granted_fence()
+    }
+
+    /// The first state of the new cluster `genesis`, whose token keys are `secrets`. Logs what is
+    /// lost.
+    pub(crate) fn restore(
+        self,
+        genesis: &Shared,
+        secrets: &Secrets,
+    ) -> Result<Machine, BackupError> {
+        let mut losses = self.losses();
+        losses.extend(self.loss_of_key(secrets));
+        let (taken, now) = (self.header.taken, clock::since_1970());
+        let successor = self
+            .machine
+            .succeeded_by(genesis, RestoreTimes { taken, now });
+        let successor = successor.map_err(|error| BackupError {
+            path: self.path,
+            problem: error.into(),
+        })?;
+        for loss in losses {
+            tracing::warn!(%loss, "a backup is restored");
+        }
+        Ok(successor)
+    }
+}
+
+/// The mark of the first of these token keys.
+fn mark_of(secrets: &Secrets) -> KeyMark {
+    KeyMark::of(key::signer(&key::id(secrets)))
+}
+
+fn read(path: &Path) -> Result<(BackupHeader, Machine), BackupProblem> {
+    let file = File::open(path)?;
+    let snapshot_bytes = file.metadata()?.len().saturating_sub(HEADER_BYTES as u64);
+    let (mut file, mut bytes) = (BufReader::new(file), Vec::new());
+    let mut head = file.by_ref().take(HEADER_BYTES as u64);
+    head.read_to_end(&mut bytes)?;
+    let header = BackupHeader::decode(&bytes)?;
+    let mut reader = SnapshotReader::new(header.cluster, header.id, snapshot_bytes);
+    let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
+    let mut restore = Restore::new(header.id, Limits::default(), seed);
+    while !reader.is_done() {
+        bytes.resize(reader.wants()?, 0);
+        file.read_exact(&mut bytes)?;
+        if let Some(chunk) = reader.take(&bytes)? {
+            restore.chunk(chunk)?;
+        }
+    }
+    Ok((header, restore.finish()?))
+}

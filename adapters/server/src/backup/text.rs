@@ -1,0 +1,71 @@
+//! What a backup contains and what its restore loses, in words for operators.
+
+use super::{Backup, mark_of};
+use tenure_core::node::Secrets;
+use time::UtcDateTime;
+
+impl Backup {
+    /// When the backup was made, as RFC 3339 writes it.
+    pub fn taken(&self) -> String {
+        let seconds = i64::try_from(self.header.taken.as_secs()).unwrap_or(i64::MAX);
+        let at = UtcDateTime::from_unix_timestamp(seconds).unwrap_or(UtcDateTime::MAX);
+        let (hour, minute, second) = at.as_hms();
+        format!("{}T{hour:02}:{minute:02}:{second:02}Z", at.date())
+    }
+
+    /// How many records of each kind the backup has.
+    pub fn counts(&self) -> [(&'static str, usize); 7] {
+        let machine = &self.machine;
+        [
+            ("zones", machine.shared().zones().len()),
+            ("grants", machine.grants_len()),
+            ("sessions", machine.sessions_len()),
+            ("waiting", machine.tickets_len()),
+            ("values", machine.metadata_len()),
+            ("limits", machine.limits_len()),
+            ("items", machine.items_len()),
+        ]
+    }
+
+    /// What a cluster that is restored from the backup lacks, one sentence each.
+    pub fn losses(&self) -> Vec<String> {
+        let (slot, machine) = (self.header.id.slot, &self.machine);
+        let (sessions, waiting) = (machine.sessions_len(), machine.tickets_len());
+        let mut losses = vec![
+            format!(
+                "Every change after index {slot} is lost: grants, releases, values, items, and changes of users."
+            ),
+            "A client may rely on a lock of the old cluster until its ttl ends, and on a static lock for ever."
+                .to_owned(),
+            format!(
+                "All sessions end with their locks ({sessions}), and all waiting claims ({waiting})."
+            ),
+        ];
+        let undecided = self.header.undecided;
+        if undecided > 0 {
+            let first = slot.get().saturating_sub(undecided) + 1;
+            losses.push(format!(
+                "The entries from index {first} on are kept, but the old cluster may have decided others in their place."
+            ));
+        }
+        let members_min = machine.shared().policy().members_min;
+        if members_min > 1 {
+            losses.push(format!(
+                "members_min={members_min} is unset, so that the first server can serve alone."
+            ));
+        }
+        losses
+    }
+
+    /// What is lost because the new cluster has the token keys `secrets`.
+    pub(super) fn loss_of_key(&self, secrets: &Secrets) -> Option<String> {
+        let cause = match self.header.token_key {
+            Some(mark) if secrets.each().any(|one| mark_of(&one) == mark) => return None,
+            Some(_) => "The token key is not that of the backup:",
+            None => "Unless the token key is that of the old cluster,",
+        };
+        Some(format!(
+            "{cause} API keys, ca.crt and the tokens of restored locks do not work."
+        ))
+    }
+}

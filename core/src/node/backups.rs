@@ -1,0 +1,67 @@
+//! Makes a snapshot on an operator's request, for a backup.
+//!
+//! The request is a linearizable read. So the snapshot has everything that any server answered
+//! before it. The host sends the snapshot's file.
+
+use super::Node;
+use super::output::{Failure, Reply};
+use crate::ids::{Slot, SnapshotId, Tag};
+use crate::limits::BACKUPS_MAX;
+use crate::machine::Form;
+use alloc::vec::Vec;
+
+/// The requests that wait for a snapshot, each with the slot that the snapshot must reach.
+#[derive(Debug, Default)]
+pub(super) struct Backups(Vec<(Tag, Slot)>);
+
+impl Backups {
+    /// Whether no request waits.
+    pub(super) const fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Forgets the request of a caller that disconnected.
+    pub(super) fn gone(&mut self, tag: Tag) {
+        self.0.retain(|(waiting, _)| *waiting != tag);
+    }
+}
+
+impl Node {
+    /// Lets a request wait for the next snapshot. Returns false if [`Self::backup`] has its answer.
+    pub(super) fn await_snapshot(&mut self, tag: Tag) -> bool {
+        let waits = self.current_snapshot().is_none()
+            && self.machine.form() == Form::Full
+            && self.backups.0.len() < BACKUPS_MAX;
+        if waits {
+            self.backups.0.push((tag, self.machine.applied()));
+        }
+        waits
+    }
+
+    /// The answer to a request that does not wait.
+    pub(super) fn backup(&self) -> Reply {
+        let current = self.current_snapshot();
+        current.map_or(Reply::Failed(Failure::Busy), |id| Reply::Snapshot { id })
+    }
+
+    /// The newest snapshot, if no entry was applied after it.
+    fn current_snapshot(&self) -> Option<SnapshotId> {
+        let newest = self.snapshots.newest();
+        newest.filter(|id| id.slot >= self.machine.applied())
+    }
+
+    /// Answers the requests for which the durable snapshot `id` is new enough.
+    pub(super) fn answer_backups(&mut self, id: SnapshotId) {
+        let served = self.backups.0.extract_if(.., |(_, slot)| *slot <= id.slot);
+        for (tag, _) in served.collect::<Vec<_>>() {
+            self.reply(tag, Reply::Snapshot { id });
+        }
+    }
+
+    /// Answers all requests, because the disk did not store a snapshot.
+    pub(super) fn fail_backups(&mut self) {
+        for (tag, _) in core::mem::take(&mut self.backups.0) {
+            self.fail(tag, Failure::DiskFull);
+        }
+    }
+}

@@ -1,0 +1,89 @@
+//! A server makes a snapshot for a backup.
+
+use super::snapshots::{follower, work};
+use super::*;
+use crate::ids::SnapshotId;
+use crate::limits::BACKUPS_MAX;
+
+fn world() -> World {
+    let mut world = World::new(3);
+    world.run(MS * 500);
+    world
+}
+
+fn ask(world: &mut World, node: u64) -> Tag {
+    world.ask(node, Client::None, Ask::Read(Query::Snapshot))
+}
+
+fn saved(world: &World, tag: Tag) -> SnapshotId {
+    match world.reply(tag) {
+        Some(Reply::Snapshot { id }) => *id,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_backup_at_a_follower_that_lags_has_all_that_the_leader_answered() {
+    let mut world = world();
+    let (leader, follower) = (world.leader(), follower(&world));
+    let earlier = ask(&mut world, follower);
+    world.run(MS * 20);
+    world.isolate(follower);
+    work(&mut world, leader, 0, 5);
+    let answered = world.nodes[&leader].machine.applied();
+    let tag = ask(&mut world, follower);
+    world.cut.clear();
+    world.run(MS * 2000);
+    let id = saved(&world, tag);
+    assert!(saved(&world, earlier).slot < answered && answered <= id.slot);
+    assert!(world.disks[&follower].snapshots.contains_key(&id));
+}
+
+#[test]
+fn a_snapshot_that_began_before_the_request_is_not_its_answer() {
+    let mut world = world();
+    let leader = world.leader();
+    let node = world.nodes.get_mut(&leader).unwrap();
+    let (tag, old) = (
+        Tag {
+            conn: 9,
+            request: 9,
+        },
+        node.machine.applied().before(),
+    );
+    assert!(node.await_snapshot(tag));
+    node.answer_backups(SnapshotId { slot: old, hash: 0 });
+    assert_eq!(node.out, []);
+}
+
+#[test]
+fn an_idle_cluster_makes_no_second_snapshot() {
+    let mut world = world();
+    let first = ask(&mut world, 1);
+    world.run(MS * 20);
+    world.disks.get_mut(&1).unwrap().has_no_room = true;
+    let second = ask(&mut world, 1);
+    world.run(MS * 20);
+    assert_eq!(saved(&world, first), saved(&world, second));
+}
+
+#[test]
+fn a_full_disk_is_reported() {
+    let mut world = world();
+    world.disks.get_mut(&1).unwrap().has_no_room = true;
+    let tag = ask(&mut world, 1);
+    world.run(MS * 20);
+    assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::DiskFull)));
+}
+
+#[test]
+fn only_some_requests_wait_and_one_that_left_makes_room() {
+    let mut world = world();
+    let node = world.nodes.get_mut(&1).unwrap();
+    let tag = |request| Tag { conn: 9, request };
+    assert!((0..BACKUPS_MAX as u64).all(|number| node.await_snapshot(tag(number))));
+    assert!(!node.await_snapshot(tag(99)));
+    assert_eq!(node.backup(), Reply::Failed(Failure::Busy));
+    node.gone(tag(0), false);
+    assert!(node.await_snapshot(tag(99)));
+}

@@ -1,0 +1,70 @@
+//! Mistakes with backups get a message that names the cause, and destroy nothing.
+
+use super::{save, snapshot};
+use std::fs;
+use std::path::Path;
+use std::process::Output;
+use tenure_tests::members::{Members, PATIENCE};
+use tenure_tests::process::Process;
+
+fn assert_refused(output: &Output, code: i32, cause: &str) {
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(errors.contains(cause), "{errors}");
+    assert_eq!(output.status.code(), Some(code), "{errors}");
+}
+
+fn assert_no_restore(members: &Members, backup: &Path, cause: &str) {
+    let mut server = Process::start(members.command(1).arg("--restore").arg(backup));
+    assert_eq!(server.end(PATIENCE).code(), Some(78));
+    server.line(PATIENCE, cause, |line| line.contains(cause).then_some(()));
+}
+
+#[test]
+fn a_failed_save_leaves_the_last_backup_and_a_damaged_one_is_not_restored() {
+    let mut old = Members::found(1);
+    let (file, _) = save(&old, ["--endpoints", &old.client(1).to_string()]);
+    let (bytes, data) = (fs::read(&file).expect("it is there"), old.data(1));
+    let from_data = ["save", "--data", data.to_str().expect("it is text")];
+    assert_refused(&snapshot(&from_data, &file), 71, "stop the server first");
+    assert_refused(&snapshot(&from_data, old.path()), 2, "a regular file");
+    old.kill(1);
+    let gone = ["save", "--endpoints", &old.client(1).to_string()];
+    assert_refused(&snapshot(&gone, &file), 75, "");
+    assert_no_restore(&old, &file, "already belongs to a cluster");
+    fs::remove_dir_all(&data).expect("it is there");
+    assert_refused(&snapshot(&from_data, &file), 78, "has no data of a server");
+    assert_eq!(fs::read(&file).expect("it is there"), bytes);
+
+    let mut flipped = bytes.clone();
+    flipped[bytes.len() / 2] ^= 1;
+    let damaged = old.path().join("damaged");
+    for (content, cause) in [
+        (&flipped[..], "damaged"),
+        (&bytes[..bytes.len() - 1], "cut off"),
+        (&bytes[72..], "not a backup"),
+        (&[], "not a backup"),
+    ] {
+        fs::write(&damaged, content).expect("there is room");
+        assert_refused(&snapshot(&["status"], &damaged), 1, cause);
+        assert_no_restore(&old, &damaged, cause);
+        assert!(!data.join("superblock").exists());
+    }
+    assert_no_restore(&Members::new(3), &file, "use `[listen]`");
+}
+
+#[test]
+fn a_restore_needs_a_token_key_and_says_if_it_is_another_one() {
+    let mut old = Members::found(1);
+    let (file, _) = save(&old, ["--endpoints", &old.client(1).to_string()]);
+    old.kill(1);
+    let warning = "The token key is not that of the backup";
+    let same = Members::restored(1, &file, &old.path().join("token.key"));
+    assert!(!same.output().contains(warning));
+    let other = Members::restored(1, &file, &Members::new(1).path().join("token.key"));
+    assert!(other.output().contains(warning));
+
+    fs::remove_dir_all(old.data(1)).expect("it is there");
+    let without_key = old.listening(1).replace("token_key = \"token.key\"\n", "");
+    fs::write(old.config_file(1), without_key).expect("there is room");
+    assert_no_restore(&old, &file, "a backup has no token key");
+}
