@@ -288,9 +288,10 @@ fn one_survivor_gives_all_that_it_has_and_says_what_is_lost() {
     has_all_up_to(index, &rounds, restore(1, &old, &backup).http(1));
 }
 
-/// A server learns of a decision after the client, and keeps no locks if it only votes.
+/// A log records its decisions late, also those that changed the voters. A server that only votes
+/// keeps no locks in memory.
 #[test]
-fn a_quorum_only_survivor_has_the_last_answered_change() {
+fn the_leader_and_a_quorum_only_server_have_the_last_answered_change() {
     let mut old = Members::new(3);
     old.start_all();
     let leader = old.leader(PATIENCE);
@@ -313,12 +314,14 @@ fn a_quorum_only_survivor_has_the_last_answered_change() {
     });
     old.kill(survivor);
     old.kill(leader);
-    let backup = save(&old, ["--data", &old.data(survivor).to_string_lossy()]);
-    let new = restore(1, &old, &backup);
-    let http = &mut Http::connect(new.http(1), PATIENCE).expect("it listens");
-    let held = ask(http, "GET", "/v1/locks/last", &[]).json();
-    assert_eq!(
-        held["holders"][0]["fence"].as_u64(),
-        last.get().map(Done::fence)
-    );
+    for survivor in [survivor, leader] {
+        let backup = save(&old, ["--data", &old.data(survivor).to_string_lossy()]);
+        let new = restore(1, &old, &backup);
+        let http = &mut Http::connect(new.http(1), PATIENCE).expect("it listens");
+        let held = ask(http, "GET", "/v1/locks/last", &[]).json();
+        assert_eq!(
+            held["holders"][0]["fence"].as_u64(),
+            last.get().map(Done::fence)
+        );
+    }
 }

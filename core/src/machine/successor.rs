@@ -90,6 +90,7 @@ impl Machine {
         self.started = Start::default();
         self.command_ids.clear();
         self.known_levels.clear();
+        self.forget_answered_requests();
         Ok(self)
     }
 

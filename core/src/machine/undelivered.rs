@@ -82,6 +82,27 @@ impl Machine {
         })
     }
 
+    /// Takes it for granted that the clients got their static grants, because the servers that
+    /// answered them are gone, and others will have their numbers.
+    pub(super) fn forget_answered_requests(&mut self) {
+        let answered = self
+            .grants
+            .iter()
+            .filter_map(|(at, grant)| match &grant.state {
+                GrantState::Told(told) if !told.requests.is_empty() => {
+                    Some((at, told.expiry.clone()))
+                }
+                GrantState::Told(_)
+                | GrantState::Held(_)
+                | GrantState::Revoked(_)
+                | GrantState::Lost { .. } => None,
+            });
+        for (at, expiry) in answered.collect::<Vec<_>>() {
+            self.grants
+                .change(at, |grant| grant.state = GrantState::Held(expiry));
+        }
+    }
+
     /// Forgets a request that was answered with a static grant. Returns whether it was the last.
     fn was_last(&mut self, at: Ref<Grant>, request: CommandId) -> bool {
         self.grants.change(at, |grant| {

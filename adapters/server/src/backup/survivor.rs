@@ -6,11 +6,11 @@ use crate::{boot, key};
 use std::fs::File;
 use std::io::{self, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
-use tenure_core::config::Shared;
+use tenure_core::config::{Membership, Shared};
 use tenure_core::entry::EntryKind;
 use tenure_core::ids::{ClusterId, Seed, SnapshotId};
 use tenure_core::machine::{Form, Machine};
-use tenure_core::replica::record::RecoveredEntry;
+use tenure_core::replica::record::Recovered;
 use tenure_core::wal::backup::{BackupHeader, HEADER_BYTES};
 use tenure_core::wal::snapshot::Encoder;
 use tenure_disk::{Disk, DiskError};
@@ -71,7 +71,7 @@ pub fn save_from(dir: &Path, to: &mut File) -> Result<(), SurvivorError> {
             machine.apply(machine.applied().next(), &entry, &mut Vec::new());
         }
     }
-    let undecided = apply_accepted(&mut machine, &recovered.accepted);
+    let undecided = apply_accepted(&mut machine, &recovered);
     if machine.applied().get() == 0 {
         return Err(empty());
     }
@@ -93,18 +93,28 @@ fn genesis(dir: &Path, disk: &Disk) -> Result<Shared, StartError> {
     Shared::parse(bytes).map_err(|error| StartError::Config(dir.to_owned(), error))
 }
 
-/// Applies the entries that the server accepted, as a new leader would, and returns their number. A
-/// server learns of a decision later than the client does, so the last of them were usually answered.
-fn apply_accepted(machine: &mut Machine, accepted: &[RecoveredEntry]) -> u64 {
-    let decided = machine.applied();
-    for found in accepted {
-        // A stop-sign only changes the voters, and nothing behind it counts in its epoch.
-        if found.slot != machine.applied().next() || found.entry.kind() == EntryKind::Stop {
+/// Applies the entries that the server accepted, as a new leader would. Returns how many of them are
+/// not known to be decided. The log records decisions only now and then, so most of those were
+/// answered, too.
+fn apply_accepted(machine: &mut Machine, recovered: &Recovered) -> u64 {
+    // An epoch began here when all of the one before was decided and durable (rule 29).
+    let base = recovered.membership.as_ref().map(Membership::base);
+    let mut undecided = 0;
+    for found in &recovered.accepted {
+        let open = found.ballot.filter(|_| Some(found.slot) > base);
+        // Nothing counts behind the stop-sign of its epoch. The sign itself only changes the voters.
+        let is_void = open.is_some_and(|ballot| {
+            ballot.epoch < machine.shared().epoch() || found.entry.kind() == EntryKind::Stop
+        });
+        if is_void || found.slot != machine.applied().next() {
             break;
         }
         machine.apply(found.slot, &found.entry, &mut Vec::new());
+        if open.is_some() || undecided > 0 {
+            undecided += 1;
+        }
     }
-    machine.applied().get() - decided.get()
+    undecided
 }
 
 fn write_snapshot(machine: &mut Machine, of: ClusterId, to: &mut File) -> io::Result<SnapshotId> {

@@ -33,7 +33,7 @@ impl Backup {
         let (sessions, waiting) = (machine.sessions_len(), machine.tickets_len());
         let mut losses = vec![
             format!(
-                "Every change after index {slot} is lost: grants, releases, values, items, and changes of users."
+                "Every change after index {slot} is lost: grants, releases, values, gates, items, and changes of users."
             ),
             "A client may rely on a lock of the old cluster until its ttl ends, and on a static lock for ever."
                 .to_owned(),
@@ -45,7 +45,7 @@ impl Backup {
         if undecided > 0 {
             let first = slot.get().saturating_sub(undecided) + 1;
             losses.push(format!(
-                "The entries from index {first} on are kept, but the old cluster may have decided others in their place."
+                "The entries from index {first} on are kept as one server accepted them. After a change of leader the old cluster may have decided others."
             ));
         }
         let members_min = machine.shared().policy().members_min;

@@ -99,6 +99,20 @@ fn fences_and_sessions_lie_above_those_of_the_old_cluster_and_of_an_earlier_rest
     assert!(second.machine.fence_floor > first.machine.granted_fence());
 }
 
+/// The first server of each cluster has the same number, and numbers its commands alike.
+#[test]
+fn a_claim_that_is_repeated_with_an_old_command_id_leaves_snapshots_readable() {
+    let claim = || acquire("static", Exclusive, Life::Static, 0);
+    let mut old = founded_at(FOUNDED);
+    let fence = old.granted(key(1), claim()).fence;
+    let mut new = restored(&mut old, times(FOUNDED, FOUNDED));
+    assert_eq!(new.granted(key(1), claim()).fence, fence);
+    assert_eq!(new.seq, old.seq);
+    Written::of(&mut new.machine)
+        .restored(Limits::default(), 1)
+        .unwrap();
+}
+
 #[test]
 fn an_older_backup_lies_above_the_restore_of_a_newer_one() {
     let mut old = founded_at(FOUNDED);
