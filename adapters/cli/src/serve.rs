@@ -17,6 +17,7 @@ use tenure_core::wire::peer::HelloRefusal;
 use tenure_rt::signal::StopSignals;
 use tenure_rt::sync::{Notify, watch};
 use tenure_rt::{block_on, clock, lock, select, spawn};
+use tenure_server::notify::{Notifier, Reporter};
 use tenure_server::settings::path_in;
 use tenure_server::{
     ClusterSource, Counting, FoundingError, HostError, Join, JoinCredential, JoinError, Server,
@@ -37,10 +38,12 @@ fn run_logged(serve: &Serve) -> Result<(), Exit> {
     let (mut settings, mut banner) = settings(serve)?;
     settings.look_every = serve.look_every.unwrap_or(settings.look_every);
     let parent = serve.attached.then(Parent::attend);
+    let notifier = Notifier::start()?;
     let mut patience = Duration::ZERO;
     loop {
         // Each start has its own runtime, which closes everything that the previous start had open.
-        let served = one(serve, &settings, banner.take(), parent.as_deref(), patience);
+        let observers = (parent.as_deref(), notifier.reporter());
+        let served = one(serve, &settings, banner.take(), observers, patience);
         if block_on(served)??.is_break() {
             return Ok(());
         }
@@ -160,7 +163,7 @@ async fn one(
     serve: &Serve,
     settings: &Settings,
     banner: Option<String>,
-    parent: Option<&Parent>,
+    (parent, reporter): (Option<&Parent>, &Reporter),
     patience: Duration,
 ) -> Result<ControlFlow<()>, Exit> {
     log::name(settings.member.node);
@@ -170,9 +173,10 @@ async fn one(
             () = stop.asked() => {}
             () = Parent::is_gone(parent) => {}
         }
+        reporter.stops();
     });
     let server = select! { biased;
-        started = start(settings, patience) => started.map_err(|error| not_started(serve, error))?,
+        started = start(settings, reporter, patience) => started.map_err(|error| not_started(serve, error))?,
         () = &mut asked => return Ok(ControlFlow::Break(())),
     };
     log::name(server.id()); // a server that has just joined knows its number now
@@ -197,16 +201,21 @@ async fn one(
         Err(HostError::Halt(Halt::Role { .. })) if was_asked => Ok(ControlFlow::Break(())),
         Err(HostError::Halt(Halt::Role { epoch })) => {
             tracing::info!(%epoch, "the role of this server has changed: it restarts itself");
+            reporter.starts();
             Ok(ControlFlow::Continue(()))
         }
         Err(error) => Err(stopped(error)),
     }
 }
 
-async fn start(settings: &Settings, patience: Duration) -> Result<Server, StartError> {
+async fn start(
+    settings: &Settings,
+    reporter: &Reporter,
+    patience: Duration,
+) -> Result<Server, StartError> {
     let until = clock::now().plus(patience);
     loop {
-        match Server::start(settings).await {
+        match Server::start_reporting(settings, reporter).await {
             Err(StartError::Listen { .. }) if clock::now() < until => {
                 clock::sleep(AGAIN_PAUSE).await;
             }

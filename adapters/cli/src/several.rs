@@ -15,6 +15,7 @@ use tenure_core::time::HostTime;
 use tenure_rt::signal::StopSignals;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{block_on, clock, select};
+use tenure_server::notify::{NOTIFY_SOCKET, Notifier, Reporter};
 use tenure_server::{Settings, key};
 
 /// The name of the file with the shared token key.
@@ -61,6 +62,8 @@ impl DevServers {
             .args(["--member", &member.to_string()])
             .args(self.tls.then_some("--tls"));
         command.arg("--data").arg(&self.data);
+        // systemd knows only this process.
+        command.env_remove(NOTIFY_SOCKET);
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
         command
     }
@@ -93,6 +96,7 @@ pub(crate) fn run(serve: &Serve) -> Result<(), Exit> {
     let dev = DevServers::of(serve);
     look_for_others(&dev)?;
     make_shared_key(&dev.data)?;
+    let notifier = Notifier::start()?;
     let (tell, news) = mpsc::channel(64);
     let format = serve.log_format.to_possible_value();
     let format = format.expect("each format has a name");
@@ -111,7 +115,7 @@ pub(crate) fn run(serve: &Serve) -> Result<(), Exit> {
     }
     drop(tell);
     print(&banner(&dev, &servers));
-    block_on(watch(&dev, &mut servers, news))?
+    block_on(watch(&dev, &mut servers, news, notifier.reporter()))?
 }
 
 /// Checks whether the ports are free. Otherwise each server would report it, after the banner.
@@ -144,6 +148,7 @@ async fn watch(
     dev: &DevServers,
     servers: &mut [Started],
     mut news: mpsc::Receiver<ServerReport>,
+    reporter: &Reporter,
 ) -> Result<(), Exit> {
     let (mut leader, mut lost_at) = (None, None);
     let mut stop = StopSignals::listen()?;
@@ -151,6 +156,7 @@ async fn watch(
         let told = select! { biased;
             told = news.recv() => told,
             () = stop.asked() => {
+                reporter.stops();
                 stop_all(servers, &mut news).await;
                 return Ok(());
             }
@@ -159,6 +165,7 @@ async fn watch(
             Some(ServerReport::Leads(member)) if leader != Some(member) => {
                 print(&leads(dev, member, servers, lost_at.take()));
                 leader = Some(member);
+                reporter.supervises(Ok(()));
             }
             Some(ServerReport::Leads(_)) => {}
             Some(ServerReport::Gone(member, code)) => {
@@ -169,6 +176,7 @@ async fn watch(
                 }
                 if leader == Some(member) {
                     lost_at = Some(clock::now());
+                    reporter.supervises(Err("no server leads".to_owned()));
                 }
                 print(&gone(dev, member, servers[usize::from(member) - 1].pid));
             }

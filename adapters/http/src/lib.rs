@@ -43,6 +43,7 @@ mod pages;
 mod params;
 mod problem;
 mod pulse;
+mod readiness;
 mod receipt;
 mod request;
 mod router;
@@ -57,6 +58,7 @@ mod waits;
 mod willow;
 
 pub use keyring::{Keyring, Keyrings, name_of};
+pub use readiness::OnReadiness;
 pub use secure::Secure;
 pub use serve::{ServeError, Served, check_address, serve, wait};
 

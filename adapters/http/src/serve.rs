@@ -7,6 +7,7 @@ use crate::keyring::Keyrings;
 use crate::metrics::HttpMetrics;
 use crate::pages::Pages;
 use crate::pulse::{HANGS_AFTER, Pulse};
+use crate::readiness::{self, OnReadiness};
 use crate::router::{full, router, waiting};
 use crate::survey::Survey;
 use crate::turns::Turns;
@@ -87,6 +88,8 @@ pub struct Served {
     pub given: Given,
     /// The metrics for `/metrics`.
     pub registry: Registry,
+    /// Gets the result of `/readyz` several times a second.
+    pub on_readiness: Option<OnReadiness>,
 }
 
 /// Serves HTTP at `listener` until the node stops, and then until the waiting clients have their
@@ -121,6 +124,9 @@ pub async fn serve(listener: Listener, served: Served) -> Result<(), ServeError>
         pulse: Pulse::new(HANGS_AFTER),
         places_max: max,
     });
+    if let Some(report) = served.on_readiness {
+        drop(spawn(readiness::follow(Arc::clone(&state), report)));
+    }
     let (full, for_the_rest) = (
         full(Arc::clone(&state)),
         ConnectionLimit::of_one(BRIEF_CONNECTIONS_MAX),

@@ -11,6 +11,7 @@ pub mod key;
 mod log;
 mod members_file;
 pub mod messages;
+pub mod notify;
 mod room;
 mod root;
 mod rotation;

@@ -8,6 +8,7 @@ use crate::key;
 use crate::log::FileLog;
 use crate::members_file;
 use crate::messages;
+use crate::notify::Reporter;
 use crate::room;
 use crate::rotation::{self, Rotation};
 use crate::security::Security;
@@ -31,7 +32,7 @@ use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::net::{Dialer, Listener, is_local, resolve};
 use tenure_rt::sync::watch;
 use tenure_rt::tls::{Given, IssueError, Port};
-use tenure_rt::{clock, descriptors, spawn};
+use tenure_rt::{clock, descriptors, select, spawn};
 use tenure_tcp::{Contacts, Finder, Mesh, native};
 
 pub use error::StartError;
@@ -62,11 +63,23 @@ impl Server {
     ///
     /// See [`StartError`].
     pub async fn start(settings: &Settings) -> Result<Self, StartError> {
+        Self::start_reporting(settings, &Reporter::default()).await
+    }
+
+    /// Like [`Server::start`], for a server that writes its state into `report`.
+    ///
+    /// # Errors
+    ///
+    /// See [`StartError`].
+    pub async fn start_reporting(
+        settings: &Settings,
+        report: &Reporter,
+    ) -> Result<Self, StartError> {
         let [for_natives, for_http] = places(descriptors::raise())?;
         // Listen first, so that a second server on the same machine fails before it touches any
         // data.
         let listening = Listening::begin(settings).await?;
-        let (listening, early, owner) = first_start(settings, listening).await?;
+        let (listening, early, owner) = first_start(settings, listening, report).await?;
         let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
         let (disk, keeper, recovered, restored) = boot::open(&settings.data, owner, seed)?;
         let secrets = key::load(&settings.token_key)?;
@@ -106,6 +119,7 @@ impl Server {
             dialer: security.dialer(),
             given: listening.given.clone(),
             registry,
+            on_readiness: report.on_readiness(),
         };
         let web = listening.web.serve(served, rotation);
         check_key(settings, config, (&secrets, &security)).await?;
@@ -124,6 +138,7 @@ impl Server {
         let host = Host::new(node, log, mesh, inbox, options(config, metrics));
         let host = host.publishing(publisher);
         find_members(settings, (security.dialer(), finder), host.status());
+        report.runs();
         Ok(Self {
             host,
             sender,
@@ -197,6 +212,7 @@ fn origin(genesis: Shared) -> node::Origin {
 async fn first_start(
     settings: &Settings,
     listening: Listening,
+    report: &Reporter,
 ) -> Result<(Listening, Option<Security>, Owner), StartError> {
     let secure = |secrets| listening.security(&secrets, settings);
     let early = first::known_key(settings)?.map(secure).transpose()?;
@@ -205,7 +221,12 @@ async fn first_start(
         false => listening,
     };
     let dialer = early.as_ref().map_or(Dialer::PLAIN, Security::dialer);
-    let owner = first::owner(settings, listening.lobby(dialer)).await?;
+    let founds = report.founds(listening.web.waits().subscribe());
+    let owner = select! { biased;
+        owner = first::owner(settings, listening.lobby(dialer)) => owner?,
+        never = founds => match never {},
+    };
+    report.reads();
     Ok((listening, early, owner))
 }
 

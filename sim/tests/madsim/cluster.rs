@@ -180,6 +180,7 @@ async fn serve(me: NodeId, statuses: Statuses) {
         dialer: Dialer::PLAIN,
         given: Default::default(),
         registry: Default::default(),
+        on_readiness: None,
     };
     drop(spawn(async {
         let ended = tenure_http::serve(for_http, served).await;

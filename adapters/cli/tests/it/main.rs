@@ -11,6 +11,7 @@ mod operators;
 mod refused;
 mod run;
 mod serve;
+mod systemd;
 mod taken;
 mod terminal;
 mod top;

@@ -56,11 +56,14 @@ pub(crate) async fn healthz(context: Context, _: Box<Ignored>) -> Answered {
 /// and it must grant new locks. A nearly full disk does not count. The server then refuses new
 /// locks itself, but its clients must still renew theirs here.
 pub(crate) async fn readyz(context: Context, _: Box<Ignored>) -> Answered {
+    readiness(&context).await.map(ready)
+}
+
+/// The check of [`readyz`]: the slot that this server has applied, or why it is not ready.
+pub(crate) async fn readiness(context: &Context) -> Result<Slot, Problem> {
     let context = context.itself();
-    let serves = clock::timeout(READY_PATIENCE, serves(&context));
-    let slot = serves.await;
-    let slot = slot.unwrap_or_else(|| Err(Problem::failed(&Failure::NoQuorum)))?;
-    Ok(ready(slot))
+    let slot = clock::timeout(READY_PATIENCE, serves(&context)).await;
+    slot.unwrap_or_else(|| Err(Problem::failed(&Failure::NoQuorum)))
 }
 
 async fn serves(context: &Context) -> Result<Slot, Problem> {

@@ -28,6 +28,7 @@ pub(super) fn served(world: &World) -> Served {
         keyring: keyring(&Secrets::new([7; 32]), None),
         dialer: Dialer::PLAIN,
         given: Given::default(),
+        on_readiness: None,
     }
 }
 

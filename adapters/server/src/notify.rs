@@ -1,0 +1,83 @@
+//! Tells other programs the state of this server.
+//!
+//! The server writes its state into a [`Reporter`], and never waits. Each program is told by a
+//! thread of its own, which goes on while the main thread reads a long log or restarts the server.
+
+mod state;
+mod systemd;
+
+pub use state::Reporter;
+pub use systemd::NOTIFY_SOCKET;
+
+use state::State;
+use std::io;
+use std::sync::mpsc;
+use std::time::Duration;
+use systemd::Systemd;
+use tenure_rt::block_on;
+use tenure_rt::sync::watch;
+
+/// How long the last messages may delay the end of the process.
+const LAST_WORD_PATIENCE: Duration = Duration::from_secs(2);
+
+/// The threads that tell other programs. When this is dropped, they tell that the server stops.
+pub struct Notifier {
+    reporter: Reporter,
+    /// Each thread has a clone. The channel carries no message, and closes when all have ended.
+    running: Option<mpsc::Sender<()>>,
+    ended: mpsc::Receiver<()>,
+}
+
+impl Notifier {
+    /// Starts to tell systemd, if it has started this process as a service of `Type=notify`.
+    ///
+    /// # Errors
+    ///
+    /// The system provides no thread.
+    pub fn start() -> io::Result<Self> {
+        let (running, ended) = mpsc::channel();
+        let notifier = Self {
+            reporter: Reporter::default(),
+            running: Some(running),
+            ended,
+        };
+        if let Some(systemd) = Systemd::of_environment() {
+            notifier.spawn("systemd", |states| systemd.follow(states))?;
+        }
+        Ok(notifier)
+    }
+
+    /// Where the server writes its state.
+    pub const fn reporter(&self) -> &Reporter {
+        &self.reporter
+    }
+
+    fn spawn<F: Future<Output = ()>>(
+        &self,
+        name: &'static str,
+        follow: impl FnOnce(watch::Receiver<State>) -> F + Send + 'static,
+    ) -> io::Result<()> {
+        let (states, running) = (self.reporter.subscribe(), self.running.clone());
+        let thread = std::thread::Builder::new().name(name.to_owned());
+        let thread = thread.spawn(move || {
+            let followed = block_on(async move {
+                follow(states).await;
+                drop(running);
+            });
+            if let Err(error) = followed {
+                tracing::error!(%error, "the thread `{name}` can't run");
+            }
+        });
+        thread.map(drop)
+    }
+}
+
+impl Drop for Notifier {
+    fn drop(&mut self) {
+        self.reporter.stops();
+        self.running = None;
+        if self.ended.recv_timeout(LAST_WORD_PATIENCE) == Err(mpsc::RecvTimeoutError::Timeout) {
+            tracing::debug!("the last notification was not delivered in time");
+        }
+    }
+}

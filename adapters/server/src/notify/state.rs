@@ -1,0 +1,118 @@
+//! The state of a server from its start to its end, for the programs that are told about it.
+
+use std::convert::Infallible;
+use tenure_http::OnReadiness;
+use tenure_rt::sync::watch;
+
+/// The stage that a server is in.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(super) enum Stage {
+    /// It opens its addresses, or joins a cluster.
+    #[default]
+    Starts,
+    /// It listens, and waits for the other members of a new cluster, for any length of time.
+    Founds,
+    /// It reads its snapshot and its log.
+    Reads,
+    /// It has opened its data, and listens.
+    Runs,
+    /// It ends. No other stage follows.
+    Stops,
+}
+
+/// What a server reports about itself.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(super) struct State {
+    stage: Stage,
+    /// The latest check in this stage, with the reason if it failed.
+    checked: Option<Result<(), String>>,
+}
+
+impl State {
+    pub(super) const fn stage(&self) -> Stage {
+        self.stage
+    }
+
+    /// Why the server is not ready, as `/readyz` defines it. None if it is ready.
+    pub(super) fn unready(&self) -> Option<&str> {
+        match (&self.checked, self.stage) {
+            (Some(checked), _) => checked.as_ref().err().map(String::as_str),
+            (None, Stage::Starts | Stage::Founds) => Some("this server starts"),
+            (None, Stage::Reads) => Some("this server reads its data"),
+            (None, Stage::Runs) => Some("this server looks for a leader"),
+            (None, Stage::Stops) => Some("this server stops"),
+        }
+    }
+}
+
+/// Takes the state of a server. No method waits.
+#[derive(Clone, Debug, Default)]
+pub struct Reporter(watch::Sender<State>);
+
+impl Reporter {
+    /// The server starts, also within a process in which it has run before.
+    pub fn starts(&self) {
+        self.enter(Stage::Starts, None);
+    }
+
+    /// The server reads its data directory.
+    pub(crate) fn reads(&self) {
+        self.enter(Stage::Reads, None);
+    }
+
+    /// The server has opened its data, and listens.
+    pub(crate) fn runs(&self) {
+        self.enter(Stage::Runs, None);
+    }
+
+    /// Several servers run below this process. They are ready, or not for this reason.
+    pub fn supervises(&self, ready: Result<(), String>) {
+        self.enter(Stage::Runs, Some(ready));
+    }
+
+    /// The server ends.
+    pub fn stops(&self) {
+        self.enter(Stage::Stops, None);
+    }
+
+    /// Reports for which members of a new cluster the server `waits`, until this is dropped.
+    pub(crate) async fn founds(&self, mut waits: watch::Receiver<String>) -> Infallible {
+        while waits.changed().await.is_ok() {
+            let why = waits.borrow_and_update().clone();
+            self.enter(Stage::Founds, Some(Err(why)));
+        }
+        std::future::pending().await
+    }
+
+    /// Takes the checks of readiness. None if no program is told, so that the checks cost nothing.
+    pub(crate) fn on_readiness(&self) -> Option<OnReadiness> {
+        let reporter = self.clone();
+        let report = move |ready| {
+            // The checks begin while the start may still fail.
+            reporter.update(|state| {
+                if state.stage == Stage::Runs {
+                    state.checked = Some(ready);
+                }
+            });
+        };
+        (self.0.receiver_count() > 0).then(|| Box::new(report) as OnReadiness)
+    }
+
+    pub(super) fn subscribe(&self) -> watch::Receiver<State> {
+        self.0.subscribe()
+    }
+
+    fn enter(&self, stage: Stage, checked: Option<Result<(), String>>) {
+        self.update(|state| (state.stage, state.checked) = (stage, checked));
+    }
+
+    fn update(&self, change: impl FnOnce(&mut State)) {
+        self.0.send_if_modified(|state| {
+            let before = state.clone();
+            if state.stage != Stage::Stops {
+                change(state);
+            }
+            *state != before
+        });
+    }
+}
