@@ -21,6 +21,7 @@ pub(crate) use work::WorkArgs;
 
 mod claim;
 mod hint;
+mod notify;
 mod pairs;
 mod serve;
 mod words;

@@ -32,13 +32,17 @@ pub(crate) fn run(serve: &Serve) -> Result<(), Exit> {
 }
 
 fn run_logged(serve: &Serve) -> Result<(), Exit> {
+    let webhook = serve.notify.webhook()?;
     if serve.dev && serve.member.is_none() && serve.servers > 1 {
         return several::run(serve);
     }
     let (mut settings, mut banner) = settings(serve)?;
     settings.look_every = serve.look_every.unwrap_or(settings.look_every);
     let parent = serve.attached.then(Parent::attend);
+    settings.webhook = webhook.or(settings.webhook);
     let notifier = Notifier::start()?;
+    let added = notifier.add_webhook(&settings);
+    added.map_err(Exit::about(Code::Config, "notify"))?;
     let mut patience = Duration::ZERO;
     loop {
         // Each start has its own runtime, which closes everything that the previous start had open.

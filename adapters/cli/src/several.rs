@@ -103,11 +103,9 @@ pub(crate) fn run(serve: &Serve) -> Result<(), Exit> {
     let log_format = ["--log-format", format.get_name()];
     let mut servers = Vec::new();
     for member in 1..=dev.count {
-        let mut child = dev
-            .command(member)
-            .arg0("tenure")
-            .args(log_format)
-            .spawn()?;
+        let mut command = dev.command(member);
+        serve.notify.pass_on(&mut command);
+        let mut child = command.arg0("tenure").args(log_format).spawn()?;
         let (pid, stdin) = (child.id(), child.stdin.take());
         servers.push(Started { pid, stdin });
         let tell = tell.clone();

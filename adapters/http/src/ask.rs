@@ -1,5 +1,5 @@
-//! An HTTP client that sends one request per connection, for operators' commands and for servers
-//! that join.
+//! An HTTP client that sends one request per connection, for operators' commands, for servers
+//! that join, and for the webhook.
 
 use bytes::BytesMut;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -12,6 +12,8 @@ use tenure_rt::net::{Dialer, Stream, resolve_all};
 
 /// The maximum size of an answer. The largest one is the whole configuration, as JSON.
 const ANSWER_BYTES_MAX: usize = 4 << 20;
+/// The maximum size of the head of an answer.
+const HEAD_BYTES_MAX: usize = 64 << 10;
 /// How long one of several addresses may take to connect.
 const CONNECT_PATIENCE: Duration = Duration::from_secs(1);
 
@@ -53,6 +55,10 @@ impl Ask<'_> {
         let pairs = self.form.iter();
         let pairs = pairs.map(|(name, value)| format!("{name}={}", escaped(value)));
         let body = pairs.collect::<Vec<_>>().join("&");
+        self.with_body(address, "application/x-www-form-urlencoded", &body)
+    }
+
+    fn with_body(&self, address: &str, kind: &str, body: &str) -> BytesMut {
         let is_trace = |said: &&str| TraceId::of_traceparent(said).is_some();
         let trace = self.traceparent.filter(is_trace);
         let headers = [
@@ -65,7 +71,7 @@ impl Ask<'_> {
         let headers: String = headers.into_iter().flatten().collect();
         let text = format!(
             "{} {} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n{headers}\
-             Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {}\r\n\r\n{body}",
+             Content-Type: {kind}\r\nContent-Length: {}\r\n\r\n{body}",
             self.method,
             self.path,
             body.len(),
@@ -123,6 +129,32 @@ pub async fn text_at(dialer: &Dialer, name: &str, ask: &Ask<'_>) -> io::Result<(
     Ok((status, String::from_utf8_lossy(body).into_owned()))
 }
 
+/// Sends `json` instead of the form, to any program that speaks HTTP/1. Returns the status as soon
+/// as it has arrived, since such a program may keep the connection open.
+///
+/// # Errors
+///
+/// The connection breaks, or the answer is not HTTP.
+pub async fn post_json(
+    mut stream: Stream,
+    host: &str,
+    ask: &Ask<'_>,
+    json: &str,
+) -> io::Result<u16> {
+    let mut request = ask.with_body(host, "application/json", json);
+    stream.write_all(&mut request).await?;
+    let mut answer = BytesMut::new();
+    loop {
+        match split(&answer).map(|(status, rest)| (status, answer.len() - rest.len())) {
+            // An interim answer (RFC 9110, 15.2).
+            Some((100..200, head)) => drop(answer.split_to(head)),
+            Some((status, _)) => return Ok(status),
+            None if answer.len() <= HEAD_BYTES_MAX && stream.read(&mut answer).await? > 0 => {}
+            None => return Err(io::Error::other("the answer is no HTTP")),
+        }
+    }
+}
+
 async fn ask_on(stream: Stream, host: &str, ask: &Ask<'_>) -> io::Result<(u16, Value)> {
     let answer = answer_on(stream, host, ask).await?;
     parse(&answer).ok_or_else(|| io::Error::other("the answer is no HTTP with JSON in it"))
@@ -149,8 +181,8 @@ fn parse(answer: &[u8]) -> Option<(u16, Value)> {
 fn split(answer: &[u8]) -> Option<(u16, &[u8])> {
     let head_ends = answer.windows(4).position(|four| four == b"\r\n\r\n")?;
     let (head, body) = answer.split_at(head_ends + 4);
-    let head = std::str::from_utf8(head).ok()?;
-    let status = head.strip_prefix("HTTP/1.1 ")?.get(..3)?.parse().ok()?;
+    let status = head.strip_prefix(b"HTTP/1.")?.get(2..5)?;
+    let status = std::str::from_utf8(status).ok()?.parse().ok()?;
     Some((status, body))
 }
 

@@ -5,13 +5,14 @@ use crate::handlers::health::readiness;
 use axum::http::Request;
 use std::sync::Arc;
 use std::time::Duration;
+use tenure_core::config::Config;
 use tenure_rt::{clock, select};
 
 /// The pause between two checks. A change of the configuration ends it early.
 const CHECK_EVERY: Duration = Duration::from_millis(250);
 
-/// Gets the result of each check: nothing if the server is ready, and otherwise the reason.
-pub type OnReadiness = Box<dyn Fn(Result<(), String>) + Send + Sync>;
+/// Gets the result of each check, with the reason if the server is not ready, and the configuration.
+pub type OnReadiness = Box<dyn Fn(Result<(), String>, Arc<Config>) + Send + Sync>;
 
 /// Checks the readiness until the node stops.
 pub(crate) async fn follow(state: Arc<AppState>, report: OnReadiness) {
@@ -21,7 +22,8 @@ pub(crate) async fn follow(state: Arc<AppState>, report: OnReadiness) {
     let context = context.expect("a request without a path names no lock");
     loop {
         let ready = readiness(&context).await;
-        report(ready.map(drop).map_err(|why| why.detail().to_owned()));
+        let ready = ready.map(drop).map_err(|why| why.detail().to_owned());
+        report(ready, config.now());
         select! { biased;
             runs = config.changed() => if !runs {
                 return;

@@ -8,6 +8,7 @@ mod authority;
 mod caller;
 mod enrolled;
 mod given;
+mod outside;
 mod session;
 mod trust;
 #[cfg(not(madsim))]
@@ -17,6 +18,7 @@ pub use authority::{Authorities, AuthorityId, IssueError};
 pub use caller::{PeerIdentity, User};
 pub use enrolled::Enrolled;
 pub use given::{Given, GivenError};
+pub use outside::OutsideError;
 pub(crate) use session::TlsStream;
 
 use authority::RenewingCertificate;
@@ -24,6 +26,7 @@ use caller::Judge;
 use rustls::client::{ResolvesClientCert, Resumption, WantsClientCert};
 use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
+use rustls::pki_types::ServerName;
 use rustls::server::{ClientHello, NoServerSessionStorage, ResolvesServerCert};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, ConfigBuilder, ServerConfig, SignatureScheme, version};
@@ -175,6 +178,8 @@ pub struct Connector {
     /// Checks the certificates of servers again while connections are open. Only members of the
     /// cluster do so, because others do not learn when a token key is dropped.
     judge: Option<Judge>,
+    /// The name that the certificate must have, if the other side is no server of a cluster.
+    host: Option<ServerName<'static>>,
 }
 
 impl Debug for Connector {
@@ -245,6 +250,7 @@ impl Connector {
         Self {
             config: Arc::new(config),
             judge: None,
+            host: None,
         }
     }
 }

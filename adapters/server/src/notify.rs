@@ -1,14 +1,18 @@
-//! Tells other programs the state of this server.
+//! Tells other programs the state of this server: systemd, and the receiver of a webhook.
 //!
 //! The server writes its state into a [`Reporter`], and never waits. Each program is told by a
 //! thread of its own, which goes on while the main thread reads a long log or restarts the server.
 
 mod state;
 mod systemd;
+mod webhook;
 
 pub use state::Reporter;
 pub use systemd::NOTIFY_SOCKET;
+pub(crate) use webhook::POSTED;
+pub use webhook::WebhookError;
 
+use crate::settings::Settings;
 use state::State;
 use std::io;
 use std::sync::mpsc;
@@ -16,6 +20,7 @@ use std::time::Duration;
 use systemd::Systemd;
 use tenure_rt::block_on;
 use tenure_rt::sync::watch;
+use webhook::Poster;
 
 /// How long the last messages may delay the end of the process.
 const LAST_WORD_PATIENCE: Duration = Duration::from_secs(2);
@@ -45,6 +50,19 @@ impl Notifier {
             notifier.spawn("systemd", |states| systemd.follow(states))?;
         }
         Ok(notifier)
+    }
+
+    /// Starts to post the state to the webhook, if the settings have one.
+    ///
+    /// # Errors
+    ///
+    /// See [`WebhookError`].
+    pub fn add_webhook(&self, settings: &Settings) -> Result<(), WebhookError> {
+        if let Some(webhook) = &settings.webhook {
+            let poster = Poster::new(webhook, settings.member.clone())?;
+            self.spawn("webhook", |states| poster.follow(states))?;
+        }
+        Ok(())
     }
 
     /// Where the server writes its state.

@@ -8,7 +8,7 @@ use crate::key;
 use crate::log::FileLog;
 use crate::members_file;
 use crate::messages;
-use crate::notify::Reporter;
+use crate::notify::{self, Reporter};
 use crate::room;
 use crate::rotation::{self, Rotation};
 use crate::security::Security;
@@ -89,6 +89,7 @@ impl Server {
         let genesis = begun(&disk, settings)?;
         let newest = members_file::load(&settings.data, &genesis);
         let config = &seen(owner.node, &genesis, newest.as_ref(), &recovered);
+        report.opened(config, &disk, recovered.boot);
         let contacts = contacts(settings, newest.as_ref());
         let handshake = handshake(settings, &disk, config, recovered.boot)?;
         let (publisher, published) = tenure_host::publish(config.clone());
@@ -270,6 +271,7 @@ fn registry(settings: &Settings, sender: &NodeSender, given: &Given) -> (Registr
     let registry = Registry::new();
     room::show(&registry, settings.data.clone());
     shown(&registry, Ok(messages::LEFT_OUT.clone()));
+    shown(&registry, Ok(notify::POSTED.clone()));
     given::show_end(&registry, given.clone());
     sender.refused().show(&registry);
     let metrics = Metrics::new(&registry);

@@ -30,9 +30,11 @@ use tenure_core::values::{self, Address, PathError, bare, check_path};
 mod hint;
 mod names;
 mod origin;
+mod webhook;
 
 pub use names::host_name;
 pub use origin::{ClusterSource, Join, JoinCredential, TokenKey};
+pub use webhook::Webhook;
 
 /// The default HTTP port of a development server. The port for native clients is one higher, and
 /// that for peers two higher.
@@ -77,6 +79,8 @@ pub struct Settings {
     pub names: Vec<String>,
     /// How often the files of certificates and of the token key are read.
     pub look_every: Duration,
+    /// Where this server posts its readiness.
+    pub webhook: Option<Webhook>,
 }
 
 /// The fields of the file. All others are errors.
@@ -93,6 +97,7 @@ struct SettingsFile {
     members: Option<BTreeMap<String, Listed>>,
     listen: Option<Listed>,
     join: Option<JoinFile>,
+    notify: Option<webhook::WebhookFile>,
 }
 
 #[derive(Deserialize)]
@@ -155,6 +160,7 @@ impl Settings {
             certificates: None,
             names: Vec::new(),
             look_every: LOOK_EVERY,
+            webhook: None,
         }
     }
 
@@ -321,6 +327,8 @@ impl SettingsFile {
             let host = host_name(name).map_err(|why| format!("`names`: {name:?}: {why}"))?;
             settings.names.push(host);
         }
+        let webhook = self.notify.as_ref().map(|notify| notify.check(folder));
+        settings.webhook = webhook.transpose()?;
         Ok(settings)
     }
 

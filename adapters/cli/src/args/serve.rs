@@ -1,5 +1,6 @@
 //! The options of a server.
 
+use super::notify::NotifyArgs;
 use super::words::{duration, http};
 use crate::log::LogFormat;
 use clap::Args;
@@ -73,6 +74,8 @@ pub(crate) struct Serve {
     /// How often the files of certificates and of the token key are read [default: 10s]
     #[arg(long, value_name = "TIME", value_parser = duration, hide = true)]
     pub(crate) look_every: Option<Duration>,
+    #[command(flatten)]
+    pub(crate) notify: NotifyArgs,
     /// Format of the log on standard error. `TENURE_LOG` sets the level: `warn`, `info`, `debug`.
     #[arg(
         long,

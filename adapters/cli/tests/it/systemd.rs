@@ -1,6 +1,7 @@
 //! The notify protocol of systemd, with a socket of the test in the place of systemd's.
 
 use crate::run::{free_ports, output, tenure};
+use rustix::fs::{CWD, Mode, mkfifoat};
 use rustix::process::Signal;
 use std::fs;
 use std::net::TcpListener;
@@ -148,6 +149,21 @@ fn a_long_start_asks_for_more_time_and_is_not_ready() {
     manager.expect("EXTEND_TIMEOUT_USEC=30000000");
     stop(server);
     manager.expect("STOPPING=1");
+    assert_eq!(manager.count("READY=1"), 0);
+}
+
+/// A pipe without a writer blocks the main thread, as a long log does.
+#[test]
+fn a_start_asks_for_more_time_while_its_main_thread_reads() {
+    let (folder, port) = (tempfile::tempdir().expect("there is room"), free_ports());
+    let made = mkfifoat(CWD, folder.path().join("key"), Mode::RUSR);
+    made.expect("there is room");
+    let words = format!("--data d --listen 127.0.0.1:{port} --bootstrap --token-key key");
+    let mut manager = Manager::at_path(&folder);
+    let _server = manager.start(&folder, &words);
+    for _ in 0..3 {
+        manager.expect("EXTEND_TIMEOUT_USEC=");
+    }
     assert_eq!(manager.count("READY=1"), 0);
 }
 

@@ -216,7 +216,7 @@ pub(super) fn pair(certificate: &[u8], key: &[u8]) -> Result<CertifiedKey, Given
     Ok(pair)
 }
 
-fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, GivenError> {
+pub(super) fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, GivenError> {
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     let some = all.ok().filter(|all| !all.is_empty());
     some.ok_or(GivenError::NoCertificate)

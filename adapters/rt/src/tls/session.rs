@@ -52,8 +52,9 @@ impl TlsStream {
         socket: TcpStream,
         with: &Connector,
     ) -> io::Result<(Self, PeerIdentity)> {
-        let name =
-            ServerName::try_from(CertificateRole::Server.host()).map_err(io::Error::other)?;
+        let own = || ServerName::try_from(CertificateRole::Server.host());
+        let name = with.host.clone().map_or_else(own, Ok);
+        let name = name.map_err(io::Error::other)?;
         let tls = ClientConnection::new(with.config.clone(), name).map_err(io::Error::other)?;
         let session = greet(socket, tls.into(), (None, HandshakeClass::Others)).await?;
         let server = match &with.judge {

@@ -1,6 +1,10 @@
 //! The state of a server from its start to its end, for the programs that are told about it.
 
 use std::convert::Infallible;
+use std::sync::Arc;
+use tenure_core::config::Config;
+use tenure_core::ids::{Boot, Incarnation};
+use tenure_disk::Disk;
 use tenure_http::OnReadiness;
 use tenure_rt::sync::watch;
 
@@ -26,11 +30,21 @@ pub(super) struct State {
     stage: Stage,
     /// The latest check in this stage, with the reason if it failed.
     checked: Option<Result<(), String>>,
+    /// The latest configuration, once the data is open.
+    config: Option<Arc<Config>>,
+    incarnation: Incarnation,
+    boot: Boot,
 }
 
 impl State {
     pub(super) const fn stage(&self) -> Stage {
         self.stage
+    }
+
+    /// The server's configuration, its data directory and the number of its start. None until it
+    /// has opened its data.
+    pub(super) fn identity(&self) -> Option<(&Config, Incarnation, Boot)> {
+        Some((self.config.as_deref()?, self.incarnation, self.boot))
     }
 
     /// Why the server is not ready, as `/readyz` defines it. None if it is ready.
@@ -60,6 +74,15 @@ impl Reporter {
         self.enter(Stage::Reads, None);
     }
 
+    /// The server has read its data directory, which has stored the number of this start.
+    pub(crate) fn opened(&self, config: &Config, disk: &Disk, boot: Boot) {
+        let incarnation = disk.superblock().map(|block| block.identity.incarnation);
+        self.update(|state| {
+            state.config = Some(Arc::new(config.clone()));
+            (state.incarnation, state.boot) = (incarnation.unwrap_or_default(), boot);
+        });
+    }
+
     /// The server has opened its data, and listens.
     pub(crate) fn runs(&self) {
         self.enter(Stage::Runs, None);
@@ -87,11 +110,11 @@ impl Reporter {
     /// Takes the checks of readiness. None if no program is told, so that the checks cost nothing.
     pub(crate) fn on_readiness(&self) -> Option<OnReadiness> {
         let reporter = self.clone();
-        let report = move |ready| {
+        let report = move |ready, config| {
             // The checks begin while the start may still fail.
             reporter.update(|state| {
                 if state.stage == Stage::Runs {
-                    state.checked = Some(ready);
+                    (state.checked, state.config) = (Some(ready), Some(config));
                 }
             });
         };

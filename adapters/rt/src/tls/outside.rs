@@ -1,0 +1,45 @@
+//! Connections to programs outside the cluster. Their certificates are checked as a browser does:
+//! by their chain, their dates and the name of the host.
+
+use super::given::certificates;
+use super::{Connector, GivenError, provider};
+use rustls::pki_types::ServerName;
+use rustls::{ClientConfig, RootCertStore, version};
+use std::sync::Arc;
+
+/// Why no connection to a host can be made.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
+pub enum OutsideError {
+    /// No certificate can name the host.
+    #[error("no certificate can name this host")]
+    Host,
+    /// The file of the authorities is invalid.
+    #[error(transparent)]
+    Authorities(#[from] GivenError),
+}
+
+impl Connector {
+    /// Connects to a program whose certificate names `host`, and was signed by one of the
+    /// `authorities`, which are PEM. The client shows no certificate.
+    ///
+    /// # Errors
+    ///
+    /// See [`OutsideError`].
+    pub fn to_host(host: &str, authorities: &[u8]) -> Result<Self, OutsideError> {
+        let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());
+        let name = name.map_err(|_| OutsideError::Host)?;
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(certificates(authorities)?);
+        if roots.is_empty() {
+            return Err(GivenError::NoCertificate.into());
+        }
+        let config = ClientConfig::builder_with_provider(Arc::clone(provider()))
+            .with_protocol_versions(&[&version::TLS13])
+            .expect("the algorithms are those of TLS 1.3")
+            .with_root_certificates(roots);
+        Ok(Self {
+            host: Some(name),
+            ..Self::of(config.with_no_client_auth())
+        })
+    }
+}

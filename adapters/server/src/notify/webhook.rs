@@ -1,0 +1,98 @@
+//! Posts the state of this server to a load balancer: at each change, and at an interval.
+//!
+//! There is no queue. Each attempt sends the newest state, and a change ends the attempt or the
+//! pause that is in progress.
+
+mod body;
+mod endpoint;
+mod outcomes;
+
+pub use endpoint::WebhookError;
+pub(crate) use outcomes::POSTED;
+
+use super::state::{Stage, State};
+use crate::settings::Webhook;
+use body::Body;
+use endpoint::Endpoint;
+use outcomes::Outcomes;
+use std::time::Duration;
+use tenure_core::config::Member;
+use tenure_rt::sync::watch;
+use tenure_rt::{clock, select};
+
+/// The pause after the first failure. It doubles up to the interval.
+const BACKOFF_MIN: Duration = Duration::from_millis(100);
+/// How often the message that the server stops is tried.
+const LAST_ATTEMPTS: u32 = 3;
+
+/// Sends the messages of one process.
+pub(super) struct Poster {
+    endpoint: Endpoint,
+    every: Duration,
+    /// The addresses in this server's own settings.
+    member: Member,
+    /// The number of the latest message.
+    sequence: u64,
+    outcomes: Outcomes,
+}
+
+impl Poster {
+    pub(super) fn new(webhook: &Webhook, member: Member) -> Result<Self, WebhookError> {
+        Ok(Self {
+            endpoint: Endpoint::open(webhook)?,
+            every: webhook.every(),
+            member,
+            sequence: 0,
+            outcomes: Outcomes::new(webhook.url().address().to_string()),
+        })
+    }
+
+    /// Posts each state, until the server stops.
+    pub(super) async fn follow(mut self, mut states: watch::Receiver<State>) {
+        let (member, every) = (self.member.clone(), self.every);
+        let body_of = |state: &State| Body::of(state, &member, every);
+        loop {
+            let state = states.borrow_and_update().clone();
+            let body = body_of(&state);
+            if state.stage() == Stage::Stops {
+                if let Some(body) = &body {
+                    self.deliver(body, LAST_ATTEMPTS).await;
+                }
+                return;
+            }
+            let is_news = |state: &State| state.stage() == Stage::Stops || body_of(state) != body;
+            select! { biased;
+                is_open = async { states.wait_for(is_news).await.is_ok() } => if !is_open {
+                    return;
+                },
+                () = self.repeat(body.as_ref()) => {}
+            }
+        }
+    }
+
+    /// Posts one state again and again. A server that does not know its cluster yet posts nothing.
+    async fn repeat(&mut self, body: Option<&Body>) {
+        let Some(body) = body else {
+            return std::future::pending().await;
+        };
+        loop {
+            self.deliver(body, u32::MAX).await;
+            clock::sleep(self.every).await;
+        }
+    }
+
+    /// Posts until the receiver accepts the message, or the attempts are used up.
+    async fn deliver(&mut self, body: &Body, attempts: u32) {
+        let mut pause = BACKOFF_MIN;
+        for left in (0..attempts).rev() {
+            self.sequence += 1;
+            let posted = self.endpoint.post(&body.json(self.sequence)).await;
+            self.outcomes.note(&posted);
+            if posted.is_ok() || left == 0 {
+                return;
+            }
+            clock::sleep(pause).await;
+            pause = (pause * 2).min(self.every);
+        }
+    }
+}

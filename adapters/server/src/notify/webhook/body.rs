@@ -1,0 +1,88 @@
+//! The document that the webhook posts (`docs/DEPLOYING.md`).
+
+use crate::notify::state::{Stage, State};
+use serde::Serialize;
+use std::time::Duration;
+use tenure_core::config::Member;
+use tenure_rt::clock;
+
+const QUORUM_ONLY: &str = "this is a quorum-only server, which serves no clients";
+
+/// A message without its number.
+#[derive(Debug, Eq, PartialEq, Serialize)]
+pub(super) struct Body {
+    cluster: String,
+    member: u64,
+    addresses: Addresses,
+    location: String,
+    ready: bool,
+    reason: Option<String>,
+    zones: Vec<Zone>,
+    every_ms: u64,
+    /// A text, because JavaScript would round the number.
+    incarnation: String,
+    boot: u64,
+}
+
+#[derive(Debug, Eq, PartialEq, Serialize)]
+struct Addresses {
+    http: String,
+    client: String,
+    peer: String,
+}
+
+#[derive(Debug, Eq, PartialEq, Serialize)]
+struct Zone {
+    name: String,
+    state: &'static str,
+}
+
+#[derive(Serialize)]
+struct Numbered<'b> {
+    #[serde(flatten)]
+    body: &'b Body,
+    sequence: u64,
+}
+
+impl Body {
+    /// None until the server has opened its data. The addresses of `own` count if the
+    /// configuration does not have this server.
+    pub(super) fn of(state: &State, own: &Member, every: Duration) -> Option<Self> {
+        let (config, incarnation, boot) = state.identity()?;
+        let shared = config.shared();
+        let member = shared.member(config.me()).unwrap_or(own);
+        let reason = match config.takes_clients() || state.stage() == Stage::Stops {
+            true => state.unready(),
+            false => Some(QUORUM_ONLY),
+        };
+        let zones = shared.zones().iter().map(|(id, zone)| Zone {
+            name: zone.name.clone(),
+            state: shared.access(*id).name(),
+        });
+        Some(Self {
+            cluster: config.cluster().to_string(),
+            member: config.me().get(),
+            addresses: Addresses {
+                http: member.http.clone(),
+                client: member.client.clone(),
+                peer: member.peer.clone(),
+            },
+            location: member.location.clone(),
+            ready: reason.is_none(),
+            reason: reason.map(str::to_owned),
+            zones: zones.collect(),
+            every_ms: clock::millis(every),
+            incarnation: incarnation.to_string(),
+            boot: boot.get(),
+        })
+    }
+
+    /// The message with this number.
+    pub(super) fn json(&self, sequence: u64) -> String {
+        let numbered = Numbered {
+            body: self,
+            sequence,
+        };
+        serde_json::to_string(&numbered).expect("texts and numbers are JSON")
+    }
+}

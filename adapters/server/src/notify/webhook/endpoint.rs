@@ -1,0 +1,128 @@
+//! The receiver of the webhook: how to connect to it, and the token that it gets.
+
+use crate::key::text_in;
+use crate::settings::Webhook;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use std::{env, fs, io};
+use tenure_core::values::bare;
+use tenure_http::ask::{Ask, post_json};
+use tenure_rt::clock;
+use tenure_rt::net::{Dialer, OnLoopback};
+use tenure_rt::tls::{Connector, OutsideError, is_foreign};
+
+/// How long an attempt may take, from the lookup of the host to the status of the answer.
+const ATTEMPT_PATIENCE: Duration = Duration::from_secs(5);
+
+/// The authorities that the system trusts: on Debian and Alpine, on Red Hat, and on SUSE.
+const SYSTEM_AUTHORITIES: [&str; 3] = [
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+];
+
+/// Why the webhook cannot be used. No text contains the token.
+#[derive(Debug, thiserror::Error)]
+pub enum WebhookError {
+    /// The file with the token is missing or invalid.
+    #[error("the token file {0}: {1}")]
+    Token(PathBuf, io::Error),
+    /// The file with the authorities is missing or invalid.
+    #[error("the CA file {0}: {1}")]
+    Authorities(PathBuf, io::Error),
+    /// The settings name no authorities, and the system has none.
+    #[error("this system has no CA certificates: install them, or name a CA file")]
+    NoAuthorities,
+    /// The host is not suitable for TLS.
+    #[error("the URL is invalid: {0}")]
+    Host(OutsideError),
+    /// The system provides no thread.
+    #[error(transparent)]
+    System(#[from] io::Error),
+}
+
+/// A receiver whose settings are checked.
+pub(super) struct Endpoint {
+    webhook: Webhook,
+    dialer: Dialer,
+}
+
+impl Endpoint {
+    /// Checks the files, so that a mistake ends the start.
+    pub(super) fn open(webhook: &Webhook) -> Result<Self, WebhookError> {
+        let (url, token) = (webhook.url(), token(webhook)?);
+        if token.is_some() && !url.has_tls() && !url.address().is_loopback() {
+            tracing::warn!(
+                "the token of the webhook crosses the network without TLS: use https://"
+            );
+        }
+        let dialer = match url.has_tls() {
+            true => Dialer::with(connector(webhook)?, OnLoopback::Tls),
+            false => Dialer::PLAIN,
+        };
+        let webhook = webhook.clone();
+        Ok(Self { webhook, dialer })
+    }
+
+    /// Makes one attempt. The error is its cause.
+    pub(super) async fn post(&self, json: &str) -> Result<(), String> {
+        let token = token(&self.webhook).map_err(|error| error.to_string())?;
+        let url = self.webhook.url();
+        let ask = Ask {
+            method: "POST",
+            api_key: token.as_deref(),
+            ..Ask::get(url.target())
+        };
+        let posted = async {
+            let address = url.address().to_string();
+            let stream = self.dialer.dial(&address, ATTEMPT_PATIENCE).await?;
+            post_json(stream, url.authority(), &ask, json).await
+        };
+        match clock::timeout(ATTEMPT_PATIENCE, posted).await {
+            Some(Ok(200..300)) => Ok(()),
+            Some(Ok(status)) => Err(format!("it answers with status {status}")),
+            Some(Err(error)) if is_foreign(&error) => {
+                Err("no trusted CA signed its certificate".to_owned())
+            }
+            Some(Err(error)) => Err(error.to_string()),
+            None => Err("it does not answer in time".to_owned()),
+        }
+    }
+}
+
+/// Reads the token. Each attempt does so, so that an operator can replace it without a restart.
+fn token(webhook: &Webhook) -> Result<Option<String>, WebhookError> {
+    let read = |path: &Path| {
+        let token = text_in(path).and_then(|text| match bare(&text) {
+            "" => Err(io::Error::other("it is empty")),
+            token if token.bytes().all(|byte| byte.is_ascii_graphic()) => Ok(token.to_owned()),
+            _ => Err(io::Error::other(
+                "expected only the token: one word in ASCII, without `Bearer`",
+            )),
+        });
+        token.map_err(|error| WebhookError::Token(path.to_owned(), error))
+    };
+    webhook.token_file().map(read).transpose()
+}
+
+fn connector(webhook: &Webhook) -> Result<Connector, WebhookError> {
+    let named = webhook.ca_file().map(Path::to_owned);
+    let path = named.or_else(system_authorities);
+    let path = path.ok_or(WebhookError::NoAuthorities)?;
+    let invalid = |error| WebhookError::Authorities(path.clone(), error);
+    let pem = fs::read(&path).map_err(invalid)?;
+    // Editors may have added a byte order mark.
+    let pem = pem.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&pem);
+    Connector::to_host(webhook.url().address().host(), pem).map_err(|error| match error {
+        OutsideError::Host => WebhookError::Host(error),
+        OutsideError::Authorities(_) => invalid(io::Error::other(error)),
+    })
+}
+
+/// The file with the system's authorities. The variable is that of OpenSSL and Go.
+fn system_authorities() -> Option<PathBuf> {
+    let named = env::var_os("SSL_CERT_FILE").filter(|path| !path.is_empty());
+    let mut usual = SYSTEM_AUTHORITIES.into_iter().map(PathBuf::from);
+    let named = named.map(PathBuf::from);
+    named.or_else(|| usual.find(|path| path.exists()))
+}
