@@ -16,11 +16,12 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
-/// The code blocks of all pages.
+/// The code blocks of all pages but the recipes, which `adapters/cli/tests/it/recipes.rs` runs.
 fn blocks() -> Vec<String> {
     let docs = fs::read_dir(root().join("docs")).expect("it is there");
     let mut pages: Vec<PathBuf> = docs.map(|file| file.expect("it is there").path()).collect();
     pages.retain(|page| page.extension().is_some_and(|kind| kind == "md"));
+    pages.retain(|page| !page.ends_with("RECIPES.md"));
     pages.push(root().join("README.md"));
     let of_page = |page: PathBuf| -> Vec<String> {
         let text = fs::read_to_string(page).expect("it is text");

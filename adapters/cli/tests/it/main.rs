@@ -9,6 +9,7 @@ mod limits;
 mod locked;
 mod operators;
 mod receiver;
+mod recipes;
 mod refused;
 mod run;
 mod serve;

@@ -1,0 +1,215 @@
+//! Each recipe of `docs/RECIPES.md` has the effect that its text promises.
+
+mod site;
+
+use crate::receiver::{head, header};
+use rustix::process::Signal;
+use serde_json::Value;
+use site::{PAGE, SHORT, Site, WAITS, blocks, with};
+use std::io::{self, BufReader, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::sync::mpsc::channel;
+use std::time::{Duration, Instant};
+use tenure_tests::members::{PATIENCE, wait_until};
+
+#[test]
+fn the_page_is_short_and_has_only_the_recipes_that_are_tested() {
+    assert!(PAGE.split_whitespace().count() <= 900);
+    assert_eq!(PAGE.matches("\n## ").count(), 9);
+}
+
+#[test]
+fn a_short_cron_job_runs_once_a_turn_although_clocks_differ() {
+    let [recipe] = blocks("A cron job on one machine only");
+    let mut site = Site::new("report.sh", SHORT);
+    let nightly = |who| assert_eq!(site.start(who, recipe).ends(0), "");
+    // The turn of yesterday ends by itself.
+    site.start("old", &with(recipe, "10m", "500ms")).ends(0);
+    let is_free = || site.show("turn/report")["holders"][0].is_null();
+    wait_until("the turn ends", is_free);
+    let punctual = ["a", "b", "c"].map(|who| site.start(who, recipe));
+    assert_eq!(punctual.map(|shell| shell.ends(0)), ["", "", ""]);
+    nightly("late");
+    assert_eq!(site.started().len(), 2, "{:?}", site.started());
+
+    site.free("turn/report");
+    site.run("tenure acquire cron/report --ttl 10m");
+    site.start("overlapping", recipe).ends(73);
+    site.members.kill(1);
+    assert_ne!(site.start("alone", recipe).ends(1), "");
+    assert_eq!(site.started().len(), 2);
+}
+
+#[test]
+fn a_semaphore_runs_three_jobs_and_then_the_next() {
+    let [recipe] = blocks("A semaphore");
+    let site = Site::new("transcode.sh", WAITS);
+    let _first = ["a", "b", "c"].map(|who| site.start(who, recipe));
+    site.until_started(3);
+    let _fourth = site.start("d", recipe);
+    site.until_waiting("transcoders", 1);
+    let _fifth = site.start("e", recipe);
+    site.until_waiting("transcoders", 2);
+    assert_eq!(site.started().len(), 3);
+    site.end("b", 0);
+    site.until_started(4);
+    assert_eq!(site.show("transcoders")["waiting"], 1);
+    assert_eq!(site.started()[3..], ["d"]);
+}
+
+#[test]
+fn one_candidate_leads_and_the_next_follows_it() {
+    let [candidate, observer] = blocks("Leader election");
+    let site = Site::new("scheduler.sh", WAITS);
+    let candidate = format!("ADDRESS=$WHO:8080\n{candidate}");
+    let _first = site.start("a", &candidate);
+    site.until_started(1);
+    let second = site.start("b", &candidate);
+    site.until_waiting("leader/scheduler", 1);
+    let observer = site.start("observer", observer);
+    observer.says("a:8080");
+    assert_eq!(site.started(), ["a"]);
+    site.end("a", 1);
+    observer.says("b:8080");
+    site.until_started(2);
+    site.until_waiting("leader/scheduler", 1);
+    second.signal(Signal::KILL);
+    site.until_started(3);
+    assert_eq!(site.started(), ["a", "b", "a"]);
+}
+
+#[test]
+fn no_worker_starts_before_the_last_one_has_come() {
+    let [starter, worker] = blocks("A starting gun");
+    let site = Site::new("load.sh", WAITS);
+    let starter = site.start("starter", &format!("export WORKERS=4\n{starter}"));
+    site.until_held("start/load-test");
+    let _early = ["a", "b", "c"].map(|who| site.start(who, worker));
+    site.until_waiting("start/load-test", 3);
+    assert!(site.started().is_empty());
+    let _last = site.start("d", worker);
+    starter.ends(0);
+    // None of them ends, so all run at once.
+    site.until_started(4);
+}
+
+#[test]
+fn a_call_above_the_rate_waits_until_a_permit_returns() {
+    let [recipe] = blocks("A rate limit");
+    let site = Site::new("send.sh", SHORT);
+    let recipe = with(recipe, "1/100", "1/3");
+    let began = Instant::now();
+    site.start("a", &with(&recipe, "1m", "2s")).ends(0);
+    for who in ["b", "c", "d"] {
+        site.start(who, &recipe).ends(0);
+    }
+    assert!(began.elapsed() >= Duration::from_secs(2));
+    site.start("e", &with(&recipe, "--wait 5m", "")).ends(73);
+    assert_eq!(site.started(), ["a", "b", "c", "d"]);
+}
+
+#[test]
+fn one_instance_migrates_and_a_failure_keeps_the_others_out() {
+    let [recipe] = blocks("A database migration");
+    let migrate = format!("[ -e schema ] && exit\n({WAITS}) && touch schema");
+    let site = Site::new("migrate.sh", &migrate);
+    site.end("failing", 3);
+    site.start("failing", recipe).ends(3);
+    site.start("next", &with(recipe, "15m", "200ms")).ends(124);
+    let holder = &site.show("db/shop/migration")["holders"][0];
+    assert!(holder["fence"].is_u64() && holder["remaining_ms"].is_null());
+
+    site.free("db/shop/migration");
+    let first = site.start("a", recipe);
+    site.until_started(2);
+    let [second, third] = ["b", "c"].map(|who| site.start(who, recipe));
+    site.until_waiting("db/shop/migration", 2);
+    site.end("a", 0);
+    for instance in [first, second, third] {
+        instance.ends(0);
+    }
+    assert_eq!(site.started(), ["failing", "a"]);
+    assert!(site.show("db/shop/migration")["holders"][0].is_null());
+}
+
+#[test]
+fn no_run_of_terraform_comes_between_a_plan_and_its_application() {
+    let [recipe] = blocks("Terraform");
+    let terraform = format!("[ $1 = plan ] || WHO=$WHO-$1\n{WAITS}");
+    let site = Site::new("terraform", &terraform);
+    let first = site.start("a", recipe);
+    site.until_started(1);
+    let second = site.start("b", recipe);
+    site.until_waiting("terraform/prod", 1);
+    site.end("a", 0);
+    site.until_started(2);
+    assert_eq!(site.show("terraform/prod")["waiting"], 1);
+    site.end("a-apply", 0);
+    site.end("b", 1);
+    first.ends(0);
+    second.ends(1);
+    assert_eq!(site.started(), ["a", "a-apply", "b"]);
+}
+
+#[test]
+fn ci_jobs_deploy_one_at_a_time_and_a_cancelled_one_releases() {
+    let [job] = blocks("A CI job");
+    let script = job.lines().find_map(|line| line.trim().strip_prefix("- "));
+    let site = Site::new("deploy.sh", WAITS);
+    let (key, script) = (site.api_key(), script.expect("it has a script"));
+    let job = format!("{key}CI_JOB_URL=https://ci.example/$WHO\n{script}");
+    let first = site.start("a", &job);
+    site.until_started(1);
+    let second = site.start("b", &job);
+    second.says("https://ci.example/a");
+    assert_eq!(site.started(), ["a"]);
+    first.signal(Signal::TERM);
+    site.until_started(2);
+    site.end("b", 7);
+    second.ends(7);
+}
+
+#[test]
+fn a_claim_that_a_proxy_ends_keeps_its_position() {
+    let [recipe] = blocks("Behind nginx");
+    let site = Site::new("deploy.sh", SHORT);
+    let proxy = TcpListener::bind("127.0.0.1:0").expect("a port is free");
+    let url = format!("http://{}", proxy.local_addr().expect("it listens"));
+    let (tell, clients) = channel();
+    std::thread::spawn(move || proxy.incoming().flatten().try_for_each(|it| tell.send(it)));
+    let forward = || {
+        let client = clients.recv_timeout(PATIENCE).expect("curl connects");
+        let head = head(&mut BufReader::new(&client)).expect("it asks");
+        let host = header(&head, "Host").expect("it has one");
+        // nginx sends the name of its `upstream`.
+        let head = head.replace(host, "tenure\r\nConnection: close");
+        let mut server = TcpStream::connect(site.members.http(1)).expect("it listens");
+        server.set_read_timeout(Some(PATIENCE)).expect("it is open");
+        server.write_all(head.as_bytes()).expect("it reads");
+        (client, server, head)
+    };
+    site.run("tenure acquire deploy/prod --ttl 10m");
+    let curl = site.start("a", &format!("{}PROXY={url}\n{recipe}", site.api_key()));
+    let (mut client, server, first) = forward();
+    site.until_waiting("deploy/prod", 1);
+    let ticket = || site.show("deploy/prod")["waiters"][0]["ticket"].clone();
+    let before = ticket();
+    let late = b"HTTP/1.1 504 Gateway Time-out\r\nConnection: close\r\nContent-Length: 0\r\n\r\n";
+    client.write_all(late).expect("curl reads");
+    drop((client, server));
+    let (mut client, mut server, second) = forward();
+    assert_eq!((first, before), (second, ticket()));
+    site.free("deploy/prod");
+    io::copy(&mut server, &mut client).expect("the server answers");
+    let said = curl.ends(0);
+    let grant = said
+        .lines()
+        .find(|line| line.starts_with('{'))
+        .expect(&said);
+    let grant: Value = serde_json::from_str(grant).expect("it is JSON");
+    let holder = &site.show("deploy/prod")["holders"][0];
+    assert_eq!(
+        holder["fence"].as_u64(),
+        Some(grant["fence"].as_u64().expect(&said))
+    );
+}
