@@ -181,6 +181,7 @@ async fn serve(me: NodeId, statuses: Statuses) {
         given: Default::default(),
         registry: Default::default(),
         snapshot_path: Box::new(|id| id.to_string().into()),
+        on_readiness: None,
     };
     drop(spawn(async {
         let ended = tenure_http::serve(for_http, served).await;

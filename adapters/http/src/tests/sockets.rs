@@ -29,6 +29,7 @@ pub(super) fn served(world: &World) -> Served {
         dialer: Dialer::PLAIN,
         given: Given::default(),
         snapshot_path: Box::new(|id| id.to_string().into()),
+        on_readiness: None,
     }
 }
 
