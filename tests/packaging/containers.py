@@ -1,0 +1,224 @@
+"""Stands in for a container engine and for Kubernetes, with namespaces. It follows the Containerfile and the manifests.
+
+The base image is this machine's /usr, and DNS is a hosts file. It must run in its own mount and network namespaces.
+"""
+
+import itertools
+import json
+import os
+import shlex
+import shutil
+import ssl
+import subprocess
+import tempfile
+import time
+import urllib.error
+import urllib.request
+from pathlib import Path
+
+PATIENCE_S = 90
+PATH = "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+
+def run(*words, **options):
+    """Runs a command that must succeed, and returns its output."""
+    done = subprocess.run([str(word) for word in words], capture_output=True, text=True, **options)
+    assert done.returncode == 0, f"{words}: {done.returncode}\n{done.stdout}{done.stderr}"
+    return done.stdout
+
+
+def until(what, is_so):
+    """Waits until the function returns something true, and returns that."""
+    end = time.monotonic() + PATIENCE_S
+    while not (found := is_so()):
+        assert time.monotonic() < end, f"waited in vain until {what}"
+        time.sleep(0.05)
+    return found
+
+
+def folder():
+    made = Path(tempfile.mkdtemp(dir=os.environ["SCRATCH"]))
+    made.chmod(0o755)
+    return made
+
+
+def status(url):
+    """The status of a GET, or None without an answer. Like the kubelet, this does not check certificates."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
+    try:
+        return direct.open(url, timeout=5).status
+    except urllib.error.HTTPError as refusal:
+        return refusal.code
+    except OSError:
+        return None
+
+
+class Image:
+    """A root directory, made by the instructions of a Containerfile."""
+
+    def __init__(self, context):
+        self.root, self.user = folder(), "0:0"
+        for line in (context / "Containerfile").read_text().splitlines():
+            word, _, rest = line.partition(" ")
+            if word == "FROM":
+                self._base()
+            elif word == "COPY":
+                source, target = rest.split()
+                shutil.copy(context / source, self.root / target[1:])
+            elif word == "RUN":
+                run("chroot", self.root, "sh", "-c", rest)
+            elif word == "USER":
+                self.user = rest
+            elif word == "ENTRYPOINT":
+                self.entrypoint = json.loads(rest)
+            else:
+                assert word in ("", "#", "ARG", "EXPOSE", "CMD"), f"unknown instruction {word}"
+
+    def _base(self):
+        for name in ("usr", "etc", "proc", "var/lib"):
+            (self.root / name).mkdir(parents=True)
+        for name in ("bin", "sbin", "lib", "lib64"):
+            (self.root / name).symlink_to(f"usr/{name}")
+        (self.root / "etc/nsswitch.conf").write_text("hosts: files\n")
+        run("mount", "--bind", "-o", "ro", "/usr", self.root / "usr")
+        run("mount", "--bind", folder(), self.root / "usr/local")
+        (self.root / "usr/local/bin").mkdir()
+
+
+class Network:
+    """A bridge, at which each container gets an address that none had before."""
+
+    def __init__(self):
+        self._numbers = itertools.count(2)
+        run("ip", "-batch", "-", input="link add pods up type bridge\naddress add 10.42.0.1/24 dev pods\n")
+
+    def attach(self):
+        """Returns the address and the file of a new network namespace."""
+        number, namespace = next(self._numbers), folder() / "net"
+        namespace.touch()
+        link = f"link add eth0 up type veth peer name pod{number} netns {os.getpid()}\n"
+        inside = f"{link}link set lo up\naddress add 10.42.0.{number}/24 dev eth0\n"
+        run("unshare", f"--net={namespace}", "ip", "-batch", "-", input=inside)
+        run("ip", "link", "set", f"pod{number}", "master", "pods", "up")
+        return f"10.42.0.{number}", namespace
+
+
+class Container:
+    """The image's program as PID 1, with a read-only root and no capabilities."""
+
+    def __init__(self, image, place, args, mounts, user):
+        """`mounts` has rows of source, target and "ro" or "rw"."""
+        self.address, self._namespace = place
+        self._log = folder() / "log"
+        uid, gid, *groups = user.split(":")
+        self._as_user = ["setpriv", f"--reuid={uid}", f"--regid={gid}", f"--groups={','.join([gid, *groups])}"]
+        self._as_user += ["--bounding-set=-all", "--no-new-privs", "env", "-i", f"PATH={PATH}"]
+        steps = [["mount", "--rbind", image.root, image.root], ["mount", "-t", "proc", "proc", image.root / "proc"]]
+        for source, target, mode in mounts:
+            point = image.root / target[1:]
+            point.mkdir(parents=True, exist_ok=True) if source.is_dir() else point.touch()
+            steps.append(["mount", "--bind", "-o", mode, source, point])
+        steps.append(["mount", "-o", "remount,bind,ro", image.root])
+        steps.append(["exec", "chroot", image.root, *self._as_user, *image.entrypoint, *args])
+        script = " && ".join(shlex.join(map(str, step)) for step in steps)
+        words = ["nsenter", f"--net={self._namespace}", "unshare", "--mount", "--pid", "--fork", "sh", "-c", script]
+        with self._log.open("w") as log:
+            self._process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def pid(self):
+        return int(run("pgrep", "-P", self._process.pid))
+
+    def log(self):
+        return self._log.read_text()
+
+    def status(self, url):
+        """The status of a GET. The container must still run."""
+        assert self._process.poll() is None, self.log()
+        return status(url)
+
+    def execute(self, line):
+        """Runs a command in the container, like `kubectl exec`."""
+        inside = ["nsenter", "--target", self.pid(), "--mount", "--net", "--root", "--wd"]
+        return run(*inside, *self._as_user, "sh", "-c", line).strip()
+
+    def stop(self, signal):
+        os.kill(self.pid(), signal)
+        return self.wait()
+
+    def wait(self):
+        return self._process.wait(PATIENCE_S)
+
+
+class Kubernetes:
+    """Runs the pods of the one StatefulSet among the manifests."""
+
+    def __init__(self, image, network, manifests, secrets):
+        self._image, self._network, self._secrets = image, network, secrets
+        self.objects = {(each["kind"], each["metadata"]["name"]): each for each in manifests}
+        [self.set] = [each for each in manifests if each["kind"] == "StatefulSet"]
+        self._pod = self.set["spec"]["template"]["spec"]
+        [self._container] = self._pod["containers"]
+        self.pods, self.claims = {}, {}
+        self._hosts = folder() / "hosts"
+        self._hosts.touch()
+
+    def start(self, name):
+        """Starts a pod at a new address. Its name does not resolve to that before `publish`."""
+        fields = {"metadata.name": name}
+        args = self._container["args"]
+        for variable in self._container["env"]:
+            value = fields[variable["valueFrom"]["fieldRef"]["fieldPath"]]
+            args = [arg.replace(f"$({variable['name']})", value) for arg in args]
+        mounts = [(self._hosts, "/etc/hosts", "ro")]
+        for mount in self._container["volumeMounts"]:
+            mode = "ro" if mount.get("readOnly") else "rw"
+            mounts.append((self._volume(name, mount["name"]), mount["mountPath"], mode))
+        user = "{runAsUser}:{runAsGroup}:{fsGroup}".format(**self._pod["securityContext"])
+        self.pods[name] = Container(self._image, self._network.attach(), args, mounts, user)
+        return self.pods[name]
+
+    def _volume(self, pod, name):
+        group = self._pod["securityContext"]["fsGroup"]
+        if name in (claim["metadata"]["name"] for claim in self.set["spec"]["volumeClaimTemplates"]):
+            if pod not in self.claims:
+                self.claims[pod] = folder()
+                (self.claims[pod] / "lost+found").mkdir()
+                os.chown(self.claims[pod], 0, group)
+                self.claims[pod].chmod(0o2775)
+            return self.claims[pod]
+        [volume] = [each for each in self._pod["volumes"] if each["name"] == name]
+        if source := volume.get("secret"):
+            files = self._secrets[source["secretName"]]
+        else:
+            source = volume["configMap"]
+            files = self.objects["ConfigMap", source["name"]]["data"]
+        made = folder()
+        for file, text in files.items():
+            (made / file).write_text(text)
+            os.chown(made / file, 0, group)
+            (made / file).chmod(source.get("defaultMode", 0o644))
+        return made
+
+    def publish(self):
+        """Lets the names of the pods resolve, as far as the services do."""
+        labels = self.set["spec"]["template"]["metadata"]["labels"]
+        lines = []
+        for (kind, service), each in self.objects.items():
+            if kind != "Service" or not each["spec"]["selector"].items() <= labels.items():
+                continue
+            domain = f"{service}.{each['metadata']['namespace']}.svc"
+            is_own = each["spec"].get("clusterIP") == "None" and service == self.set["spec"]["serviceName"]
+            for name, pod in self.pods.items():
+                if each["spec"].get("publishNotReadyAddresses") or self.probe(name, "readinessProbe") == 200:
+                    lines.append(f"{pod.address} {name}.{domain}\n" if is_own else f"{pod.address} {domain}\n")
+        self._hosts.write_text("".join(lines))
+
+    def probe(self, name, kind):
+        get, pod = self._container[kind]["httpGet"], self.pods[name]
+        [port] = [each["containerPort"] for each in self._container["ports"] if each["name"] == get["port"]]
+        return pod.status(f"{get.get('scheme', 'HTTP').lower()}://{pod.address}:{port}{get['path']}")
+
+    def await_probe(self, name, kind):
+        until(f"{name} passes its {kind}", lambda: self.probe(name, kind) == 200)
