@@ -27,6 +27,7 @@ pub use tokio::select;
 pub use tokio::sync;
 pub use tokio::task::{JoinHandle, yield_now};
 
+use std::pin::Pin;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Locks a mutex whose value is consistent at every step, so that a panic while it was locked does
@@ -41,6 +42,8 @@ where
     F: Future + Send + 'static,
     F::Output: Send + 'static,
 {
+    // With one type, tokio's code for tasks is compiled once, not for each task.
+    let task: Pin<Box<dyn Future<Output = F::Output> + Send>> = Box::pin(task);
     tokio::spawn(task)
 }
 

@@ -12,10 +12,20 @@ use std::io;
 /// The system provides no epoll instance.
 #[cfg(not(madsim))]
 pub fn block_on<F: Future>(main: F) -> io::Result<F::Output> {
+    let (mut main, mut output) = (std::pin::pin!(main), None);
+    run(&mut |context| main.as_mut().poll(context).map(|it| output = Some(it)))?;
+    Ok(output.expect("the runtime runs until `main` has ended"))
+}
+
+/// This is not generic, so that tokio's scheduler is compiled once, and with this crate's
+/// optimizations.
+#[cfg(not(madsim))]
+fn run(poll: &mut dyn FnMut(&mut std::task::Context<'_>) -> std::task::Poll<()>) -> io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    Ok(runtime.block_on(main))
+    runtime.block_on(std::future::poll_fn(poll));
+    Ok(())
 }
 
 /// In the simulator the harness starts everything, so this only fails.

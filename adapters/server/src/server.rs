@@ -17,6 +17,7 @@ use crate::web::{Serving, Web};
 use prometheus::Registry;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::pin::Pin;
 use tenure_core::config::{Config, Shared};
 use tenure_core::ids::{Boot, Fence, NodeId, Seed};
 use tenure_core::node;
@@ -46,6 +47,10 @@ const OWN_DESCRIPTORS: usize = 256;
 /// The maximum number of connected clients, if the system allows that many.
 const CLIENTS_MAX: usize = 32 << 10;
 
+/// A future that is compiled in this crate. An `async fn` is compiled in its caller's, and the
+/// command line has fewer optimizations.
+type Compiled<'f, T> = Pin<Box<dyn Future<Output = T> + 'f>>;
+
 /// A server that listens at its addresses, and is ready to run.
 pub struct Server {
     host: Host<Node, FileLog, Mesh>,
@@ -71,10 +76,14 @@ impl Server {
     /// # Errors
     ///
     /// See [`StartError`].
-    pub async fn start_reporting(
-        settings: &Settings,
-        report: &Reporter,
-    ) -> Result<Self, StartError> {
+    pub fn start_reporting<'s>(
+        settings: &'s Settings,
+        report: &'s Reporter,
+    ) -> Compiled<'s, Result<Self, StartError>> {
+        Box::pin(Self::open(settings, report))
+    }
+
+    async fn open(settings: &Settings, report: &Reporter) -> Result<Self, StartError> {
         let [for_natives, for_http] = places(descriptors::raise())?;
         // Listen first, so that a second server on the same machine fails before it touches any
         // data.
@@ -184,10 +193,12 @@ impl Server {
     /// # Panics
     ///
     /// An invariant of the node is broken.
-    pub async fn run(self) -> Result<(), HostError> {
-        let ended = self.host.run().await;
-        self.web.end().await;
-        ended
+    pub fn run(self) -> Compiled<'static, Result<(), HostError>> {
+        Box::pin(async move {
+            let ended = self.host.run().await;
+            self.web.end().await;
+            ended
+        })
     }
 }
 
