@@ -1,0 +1,230 @@
+"""Sends a request to one server after another until one knows the outcome."""
+
+import asyncio
+import json
+import os
+import uuid
+from collections.abc import Callable, Coroutine, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+from urllib.parse import quote
+
+import aiohttp
+from yarl import URL
+
+from ._errors import Unavailable, refusal
+from ._settings import ApiKey, bare, server_urls, trusting, variable
+from ._time import now
+
+_ATTEMPTS_OPEN = 3
+_SILENCE_MAX = 10.0
+_CONNECT = 5.0
+_PAUSE_MAX = 0.25
+_CLOSING = 5.0
+# A server closes a connection that is idle for 60 s.
+_REUSE = 50.0
+# A server forgets a key after 60 s, and a request takes effect within 10 s.
+_KEY_LASTS = 50.0
+
+
+def new_key() -> str:
+    """An `Idempotency-Key`."""
+    return uuid.uuid4().hex
+
+
+def segment(name: str) -> str:
+    """A name as one segment of a path."""
+    return quote(name, safe="")
+
+
+@dataclass(frozen=True)
+class Request:
+    """A request that is safe to send any number of times."""
+
+    method: str
+    path: str
+    fields: Mapping[str, object] = field(default_factory=dict)
+    token: str | None = field(default=None, repr=False)
+    key: str | None = None
+    wait: float = 0
+    """How long the server may rightly stay silent."""
+    silence: float = 2.0
+    """After this time without an answer, the next server is asked as well."""
+
+
+@dataclass(frozen=True)
+class Answer:
+    """A server's answer. `sent` is the time at which the answered attempt began."""
+
+    status: int
+    body: Any
+    index: str | None
+    sent: float
+
+
+class _Undecided(Exception):
+    """An attempt did not tell the outcome."""
+
+    def __init__(self, why: str, pause: float = 0, is_untrusted: bool = False) -> None:
+        super().__init__(why)
+        self.pause = pause
+        self.is_untrusted = is_untrusted
+
+
+class Pool:
+    """The connections and the background work of one event loop."""
+
+    def __init__(self) -> None:
+        self._session: aiohttp.ClientSession | None = None
+        self._chores: set[asyncio.Task[Any]] = set()
+
+    def session(self) -> aiohttp.ClientSession:
+        """The connections."""
+        if self._session is None:
+            # No limit, since waiting claims would use up the connections that renewals need.
+            pool = aiohttp.TCPConnector(limit=0, keepalive_timeout=_REUSE)
+            timeout = aiohttp.ClientTimeout(total=None, sock_connect=_CONNECT)
+            self._session = aiohttp.ClientSession(
+                connector=pool, timeout=timeout, cookie_jar=aiohttp.DummyCookieJar()
+            )
+        return self._session
+
+    def chore(self, work: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
+        """Gives something back in the background. If that fails, it ends with its ttl."""
+        task = asyncio.create_task(work)
+        self._chores.add(task)
+        task.add_done_callback(self._chores.discard)
+        task.add_done_callback(lambda task: task.cancelled() or task.exception())
+        return task
+
+    async def close(self) -> None:
+        """Gives the chores a moment, and closes the connections."""
+        if self._chores:
+            await asyncio.wait(self._chores, timeout=_CLOSING)
+        for task in self._chores:
+            task.cancel()
+        session, self._session = self._session, None
+        if session:
+            await session.close()
+
+
+class Servers:
+    """The servers of a cluster."""
+
+    def __init__(
+        self,
+        urls: str | Sequence[str] | None,
+        api_key: str | None,
+        ca: str | os.PathLike[str] | None,
+        zone: str | None,
+        patience: float,
+        pool: Callable[[], Pool],
+    ) -> None:
+        api_key = api_key or variable("TENURE_API_KEY")
+        ca = ca or variable("TENURE_CA")
+        zone = zone or variable("TENURE_ZONE")
+        self.urls = server_urls(urls, has_ca=bool(ca))
+        self.root = f"/v1/zones/{segment(bare(zone))}" if zone else "/v1"
+        self._api_key = ApiKey(api_key) if api_key else None
+        self._tls = trusting(ca) if ca else None
+        self._patience = patience
+        self._best = 0
+        self.pool = pool
+
+    def lock_path(self, name: str) -> str:
+        """The path of a lock. The names `.` and `..` need quotes to survive in an address."""
+        return f"{self.root}/locks/" + segment(f'"{name}"' if name in (".", "..") else name)
+
+    async def ask(self, request: Request) -> Answer:
+        """Returns a successful answer, or raises the server's refusal or `Unavailable`.
+
+        A slow attempt stays open while the next server is asked: a slow network then costs no
+        renewal, and a waiting claim is never without a connection.
+        """
+        patience = min(self._patience, _KEY_LASTS) if request.key else self._patience
+        began = hopeful = now()
+        turn, silence, pause = self._best, request.silence, 0.01
+        attempts: dict[asyncio.Task[Answer | _Undecided], int] = {}
+        failures: dict[int, _Undecided] = {}
+        try:
+            while (left := min(hopeful, began + request.wait) + patience - now()) > 0:
+                if len(attempts) == _ATTEMPTS_OPEN:
+                    oldest = next(iter(attempts))
+                    oldest.cancel()
+                    del attempts[oldest]
+                attempts[asyncio.create_task(self._attempt(self.urls[turn], request))] = turn
+                turn = (turn + 1) % len(self.urls)
+                ended, _ = await asyncio.wait(
+                    attempts, timeout=min(silence, left), return_when=asyncio.FIRST_COMPLETED
+                )
+                if not ended and request.wait and silence < left:
+                    hopeful, silence = now(), min(silence * 2, _SILENCE_MAX)
+                rest = 0.0
+                for attempt in ended:
+                    server, outcome = attempts.pop(attempt), attempt.result()
+                    if isinstance(outcome, Answer):
+                        self._best = server
+                        if outcome.status >= 400:
+                            raise refusal(outcome.body)
+                        return outcome
+                    failures[server] = outcome
+                    rest = max(pause, outcome.pause)
+                    pause = min(pause * 2, _PAUSE_MAX, silence / 4)
+                if sum(failure.is_untrusted for failure in failures.values()) == len(self.urls):
+                    break
+                await asyncio.sleep(min(rest, silence))
+        finally:
+            for attempt in attempts:
+                attempt.cancel()
+        why = (f"{url}: {failures.get(at, 'no answer')}" for at, url in enumerate(self.urls))
+        raise Unavailable("unavailable", f"no server served the request: {'; '.join(why)}")
+
+    async def _attempt(self, url: str, request: Request) -> Answer | _Undecided:
+        headers = {
+            "Authorization": self._api_key and f"Bearer {self._api_key.current()}",
+            "Lock-Token": request.token,
+            "Idempotency-Key": request.key,
+        }
+        fields = {name: value for name, value in request.fields.items() if value is not None}
+        is_read = request.method == "GET"
+        query = "&".join(f"{n}={segment(str(v))}" for n, v in fields.items()) if is_read else ""
+        sent = now()
+        try:
+            async with (
+                self.pool()
+                .session()
+                .request(
+                    request.method,
+                    URL(f"{url}{request.path}{'?' if query else ''}{query}", encoded=True),
+                    json=fields if fields and not is_read else None,
+                    headers={name: value for name, value in headers.items() if value},
+                    allow_redirects=False,
+                    ssl=self._tls or True,
+                ) as response
+            ):
+                content = await response.read()
+        except aiohttp.ClientConnectorCertificateError as error:
+            why = f"{error.certificate_error}; `ca` or TENURE_CA names the cluster's ca.crt"
+            return _Undecided(why, is_untrusted=True)
+        except (aiohttp.ClientError, OSError) as error:
+            return _Undecided(str(error) or type(error).__name__)
+        return _read(request, response, content, sent)
+
+
+def _read(
+    request: Request, response: aiohttp.ClientResponse, content: bytes, sent: float
+) -> Answer | _Undecided:
+    status = response.status
+    try:
+        body = json.loads(content)
+    except ValueError:
+        body = None
+    if not isinstance(body, dict) or (status >= 300 and not {"code", "detail"} <= body.keys()):
+        return _Undecided(f"HTTP {status}, not from a Tenure server")
+    if status == 202 and not request.fields.get("async"):
+        return _Undecided("no majority has decided")
+    # A retry with the same key would get `quota` again.
+    if status >= 500 or (status == 429 and body["code"] != "quota"):
+        pause = (body.get("retry_after_ms") or 0) / 1000 if status == 429 else 0
+        return _Undecided(f"{body['detail']} ({body['code']})", pause)
+    return Answer(status, body, response.headers.get("Lock-Index"), sent)

@@ -1,0 +1,173 @@
+"""Answers of the server. generate.py writes this file from /openapi.json."""
+
+from __future__ import annotations
+
+from typing import NotRequired, TypedDict
+
+
+class EventsBody(TypedDict):
+    events: list[EventBody]
+    since: str
+    cut: NotRequired[bool]
+
+
+class GrantBody(TypedDict):
+    lock: str
+    token: str
+    fence: int
+    ttl_ms: int | None
+    holder: str
+    session: NotRequired[str | None]
+    entered: NotRequired[int | None]
+    all: NotRequired[list[PartBody]]
+    location: NotRequired[str | None]
+    item: NotRequired[ItemBody | None]
+    remaining_ms: NotRequired[int | None]
+    replayed: NotRequired[bool]
+    warnings: NotRequired[list[str]]
+
+
+class LockBody(TypedDict):
+    lock: str
+    state: str
+    holders: list[HolderBody]
+    lost: NotRequired[list[BlockerBody]]
+    waiters: list[WaiterBody]
+    waiting: int
+    written: NotRequired[CardBody | None]
+    gate: NotRequired[int | None]
+
+
+class ProblemBody(TypedDict):
+    type: str
+    title: str
+    status: int
+    detail: str
+    code: str
+    retryable: bool
+    outcome: str
+    field: NotRequired[str | None]
+    limit: NotRequired[LimitFullBody | None]
+    holders: NotRequired[list[BlockerBody]]
+    position: NotRequired[int | None]
+    capacity: NotRequired[int | None]
+    gate: NotRequired[int | None]
+    version: NotRequired[str | None]
+    retry_after_ms: NotRequired[int | None]
+    request: NotRequired[str | None]
+
+
+class PushedBody(TypedDict):
+    item: str
+    queue: str
+    replaced: bool
+    warnings: NotRequired[list[str]]
+
+
+class ReleasedBody(TypedDict):
+    lock: str
+    fence: int
+    already: bool
+    entered: NotRequired[int | None]
+
+
+class RenewedBody(TypedDict):
+    lock: str
+    fence: int
+    ttl_ms: int
+    revoked_ms: NotRequired[int | None]
+    warnings: NotRequired[list[str]]
+
+
+class TicketBody(TypedDict):
+    ticket: str
+    position: NotRequired[int | None]
+    kept: bool
+
+
+class EventBody(TypedDict):
+    event: str
+    lock: str
+    mode: str
+    permits: NotRequired[int | None]
+    capacity: NotRequired[int | None]
+    holder: str
+    fence: NotRequired[int | None]
+    ticket: NotRequired[str | None]
+    lock_delay_ms: NotRequired[int | None]
+    by: NotRequired[str | None]
+    reason: NotRequired[str | None]
+    at: str
+    age_ms: int
+
+
+class PartBody(TypedDict):
+    lock: str
+    mode: str
+    permits: NotRequired[int | None]
+    capacity: NotRequired[int | None]
+
+
+class ItemBody(TypedDict):
+    item: str
+    queue: str
+    channel: NotRequired[str | None]
+    state: str
+    data: NotRequired[str | None]
+    data_hex: NotRequired[str | None]
+    priority: NotRequired[int]
+    attempts: int
+    attempts_max: int | None
+    age_ms: int
+    remaining_ms: NotRequired[int | None]
+    holder: NotRequired[str]
+    fence: NotRequired[int | None]
+
+
+class HolderBody(TypedDict):
+    holder: str
+    mode: str
+    permits: NotRequired[int | None]
+    capacity: NotRequired[int | None]
+    fence: int
+    session: NotRequired[str | None]
+    held_ms: int
+    remaining_ms: int | None
+    revoked_ms: NotRequired[int | None]
+    entered: NotRequired[int | None]
+    others: NotRequired[list[str]]
+
+
+class BlockerBody(TypedDict):
+    holder: str
+    mode: str
+    permits: NotRequired[int | None]
+    capacity: NotRequired[int | None]
+    fence: int
+    lock_delay_remaining_ms: NotRequired[int | None]
+
+
+class WaiterBody(TypedDict):
+    holder: str
+    mode: str
+    permits: NotRequired[int | None]
+    capacity: NotRequired[int | None]
+    ticket: str
+    waiting_ms: int
+    priority: NotRequired[int]
+
+
+class CardBody(TypedDict):
+    version: str
+    value: NotRequired[str | None]
+    value_hex: NotRequired[str | None]
+    fence: NotRequired[int | None]
+    labels: NotRequired[str | None]
+    taints: NotRequired[str | None]
+
+
+class LimitFullBody(TypedDict):
+    name: str
+    values: str
+    max: int
+    used: int

@@ -1,0 +1,96 @@
+"""Where the servers are and how the client proves itself, from arguments and the environment."""
+
+import contextlib
+import ipaddress
+import os
+import re
+import ssl
+from collections.abc import Sequence
+from pathlib import Path
+from urllib.parse import urlsplit
+
+_DEV_SERVERS = "127.0.0.1:7600,127.0.0.1:7610,127.0.0.1:7620"
+_HTTP_PORT = 7600
+
+
+def bare(text: str) -> str:
+    """Removes what copying and saving leave around a value."""
+    return text.strip(" \t\r\n\"'\ufeff")
+
+
+def variable(name: str) -> str | None:
+    """An environment variable. An empty one counts as absent."""
+    return bare(os.environ.get(name, "")) or None
+
+
+def server_urls(given: str | Sequence[str] | None, has_ca: bool) -> tuple[str, ...]:
+    """The servers' HTTP addresses, with scheme and without a final slash."""
+    if given is None:
+        given = variable("TENURE_URLS")
+    native = variable("TENURE_ENDPOINTS") if given is None else None
+    if given is None:
+        given = native or _DEV_SERVERS
+    words = map(bare, given.split(",") if isinstance(given, str) else given)
+    urls = tuple(_url(word, has_ca, is_native=bool(native)) for word in words if word)
+    if not urls:
+        raise ValueError("the list of servers is empty")
+    return urls
+
+
+def _url(address: str, has_ca: bool, is_native: bool) -> str:
+    try:
+        parts = urlsplit(address if "://" in address else f"//{address}")
+        host, port = parts.hostname, parts.port
+        if not host or " " in host or parts.scheme not in ("", "http", "https"):
+            raise ValueError("write HOST:PORT or https://HOST:PORT")
+    except ValueError as error:
+        raise ValueError(f"{address!r} is not the address of a server: {error}") from None
+    if parts.scheme:
+        if has_ca and parts.scheme == "http":
+            raise ValueError(f"{address!r} has no TLS, but a `ca` is given: write https://")
+        return parts.geturl().rstrip("/")
+    scheme = "http" if _is_loopback(host) and not has_ca else "https"
+    port = _HTTP_PORT if port is None else port - 1 if is_native else port
+    return f"{scheme}://{f'[{host}]' if ':' in host else host}:{port}{parts.path.rstrip('/')}"
+
+
+def _is_loopback(host: str) -> bool:
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
+
+
+def trusting(ca: str | os.PathLike[str]) -> ssl.SSLContext:
+    """TLS settings that trust only the authorities in this file."""
+    try:
+        text = Path(ca).expanduser().read_text("utf-8-sig")
+        if not text.strip():
+            raise ValueError("it is empty")
+        return ssl.create_default_context(cadata=text)
+    except (OSError, ValueError, TypeError) as error:
+        raise ValueError(f"{os.fspath(ca)} is not a file with a certificate: {error}") from None
+
+
+class ApiKey:
+    """An API key, or `@FILE`, whose content may be replaced while the client runs."""
+
+    def __init__(self, given: str) -> None:
+        given = bare(given)
+        self._file = Path(given[1:]).expanduser() if given.startswith("@") else None
+        self._key = self._checked(self._file.read_text("utf-8") if self._file else given)
+
+    def current(self) -> str:
+        """The key. While its file is being replaced, the one before."""
+        if self._file:
+            with contextlib.suppress(OSError, ValueError):
+                self._key = self._checked(self._file.read_text("utf-8"))
+        return self._key
+
+    @staticmethod
+    def _checked(text: str) -> str:
+        key = bare(text)
+        # A server ignores other credentials, and on loopback would then allow everything.
+        if not re.fullmatch(r"tnr_\w+", key, re.ASCII):
+            raise ValueError("not an API key: `tenure user add` prints one, tnr_…")
+        return key

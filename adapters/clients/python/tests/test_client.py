@@ -1,0 +1,215 @@
+"""What only the Python client has. tests/conformance/run starts it, with TENURE_URLS."""
+
+import asyncio
+import importlib.resources
+import json
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import unittest
+import urllib.request
+import uuid
+from collections.abc import Callable
+from datetime import timedelta
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+import tenure
+from tenure import _time
+
+URL = os.environ["TENURE_URLS"]
+
+
+def ask(path: str, **fields: object) -> Any:
+    body = json.dumps(fields).encode() if fields else None
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with direct.open(f"{URL}/v1/{path}", body) as answer:
+        return json.load(answer)
+
+
+def force(lock: tenure.Lock | tenure.AsyncLock) -> None:
+    ask(f"locks/{lock.name}:force-unlock", fence=lock.fence, hard=True, reason="test")
+
+
+def until(look: Callable[[], object]) -> None:
+    while not look():
+        time.sleep(0.05)
+
+
+def urls(*given: str, **variables: str) -> tuple[str, ...]:
+    with mock.patch.dict(os.environ, variables, clear=True):
+        return tenure.Client(given or None).urls
+
+
+class Settings(unittest.TestCase):
+    def test_the_default_is_the_development_server(self) -> None:
+        self.assertEqual(urls(TENURE_URLS=" ")[0], "http://127.0.0.1:7600")
+
+    def test_http_is_one_below_the_native_port(self) -> None:
+        self.assertEqual(
+            urls(TENURE_ENDPOINTS='"[::1]:7601, 10.0.0.2:7611,"\r\n'),
+            ("http://[::1]:7600", "https://10.0.0.2:7610"),
+        )
+
+    def test_arguments_go_before_urls_before_endpoints(self) -> None:
+        both = {"TENURE_URLS": "HTTP://a:1/", "TENURE_ENDPOINTS": "b:3"}
+        self.assertEqual(urls(**both), ("http://a:1",))
+        self.assertEqual(urls("c", "localhost:5", **both), ("https://c:7600", "http://localhost:5"))
+
+    def test_a_mistake_is_named(self) -> None:
+        mistakes: list[tuple[str, Callable[[], object]]] = [
+            ("not the address", lambda: urls("a:b")),
+            ("not the address", lambda: urls("tcp://a:1")),
+            ("is empty", lambda: urls(" ")),
+            ("not an API key", lambda: tenure.Client(api_key="secret")),
+            ("has no TLS", lambda: tenure.Client(ca=__file__)),
+            ("not a file with a certificate", lambda: tenure.Client("a:1", ca=__file__)),
+            ("needs a number and a unit", lambda: tenure.Client().lock("a", ttl="30")),
+            ("0 or more", lambda: tenure.Client().lock("a", wait=-1)),
+        ]
+        for text, mistake in mistakes:
+            self.assertRaisesRegex(ValueError, text, mistake)
+
+    def test_durations(self) -> None:
+        for duration in ("90s", " 1M 30 s\n", "1.5m", "90000ms", 90, timedelta(seconds=90)):
+            self.assertEqual(_time.seconds("ttl", duration), 90)
+
+    def test_the_installed_package_has_types(self) -> None:
+        self.assertTrue(importlib.resources.files(tenure).joinpath("py.typed").is_file())
+
+
+class Threads(unittest.TestCase):
+    def setUp(self) -> None:
+        self.client, self.name = tenure.Client(), uuid.uuid4().hex
+
+    def view(self) -> Any:
+        return ask(f"locks/{self.name}")
+
+    def program(self, text: str) -> subprocess.Popen[str]:
+        head = "import os, signal, tenure\nsignal.signal(signal.SIGINT, signal.default_int_handler)"
+        command = [sys.executable, "-c", f"{head}\nname = '{self.name}'\n{text}"]
+        program = self.enterContext(subprocess.Popen(command, stderr=subprocess.PIPE, text=True))
+        self.addCleanup(program.kill)
+        return program
+
+    def test_an_exception_passes_and_releases(self) -> None:
+        with self.assertRaises(KeyError), self.client.lock(self.name) as lock:
+            raise KeyError
+        self.assertEqual(self.view()["state"], "free")
+        self.assertRaises(tenure.LockLost, lock.check)
+        self.assertFalse(lock.wait_lost())
+
+    def test_a_loss_that_only_the_release_shows_is_raised(self) -> None:
+        with self.assertRaises(tenure.LockLost), self.client.lock(self.name, ttl="1h") as lock:
+            force(lock)
+
+    def test_a_lost_lock_calls_back_and_stays_taken_until_its_block_ends(self) -> None:
+        told, clock = threading.Event(), time.clock_gettime
+        with self.assertRaises(tenure.LockLost), self.client.lock(self.name, ttl="1h") as lock:
+            lock.on_lost(told.set)
+
+            def after_suspend(kind: int) -> float:
+                return clock(kind) + (3600 if kind == time.CLOCK_BOOTTIME else 0)
+
+            with mock.patch("time.clock_gettime", after_suspend):
+                self.assertFalse(lock.held)
+                told.wait()
+            self.assertFalse(lock.held)
+            self.assertEqual(self.view()["state"], "held")
+        until(lambda: self.view()["state"] == "free")
+
+    def test_an_item_follows_its_block(self) -> None:
+        self.client.push(self.name, b"\xff\0", attempts=1)
+        with self.assertRaises(SystemExit), self.client.take(self.name):
+            sys.exit()
+        with self.assertRaises(KeyError), self.client.take(self.name) as item:
+            self.assertEqual((item.data, item.attempt), (b"\xff\0", 1))
+            raise KeyError
+        self.assertEqual(ask(f"queues/{self.name}/items")["items"][0]["state"], "failed")
+
+    def test_dots_are_names(self) -> None:
+        with self.client.lock("..") as lock:
+            self.assertEqual(lock.name, "..")
+
+    def test_a_campaign_with_a_refused_value_does_not_lead(self) -> None:
+        self.assertRaises(tenure.TenureError, self.client.campaign(self.name, "x" * 5000).acquire)
+        until(lambda: self.client.leader(self.name) is None)
+
+    def test_the_file_of_an_api_key_may_be_replaced(self) -> None:
+        file = Path(self.enterContext(tempfile.TemporaryDirectory()), "key")
+        file.write_text(f"\ufeff{ask('users', user=self.name, right='lock *')['api_key']}\r\n")
+        client = tenure.Client(api_key=f"@{file}")
+        with client.lock(self.name):
+            file.write_text(ask(f"users/{self.name}:key", only=True)["api_key"])
+        with client.lock(self.name, wait=0):
+            self.assertEqual(self.view()["holders"][0]["holder"], self.name)
+
+    def test_an_interrupted_wait_leaves_the_queue(self) -> None:
+        with self.client.lock(self.name):
+            program = self.program("tenure.Client().lock(name).acquire()")
+            until(lambda: self.view()["waiting"])
+            program.send_signal(signal.SIGINT)
+            self.assertTrue(program.communicate()[1].endswith("KeyboardInterrupt\n"))
+            self.assertEqual(self.view()["waiting"], 0)
+
+    def test_a_client_works_after_a_fork_and_exits_silently(self) -> None:
+        program = self.program(
+            "import warnings; warnings.filterwarnings('ignore', '.*fork')\n"
+            "client = tenure.Client()\n"
+            "with client.lock(name): pass\n"
+            "child = os.fork()\n"
+            "with client.lock(name): pass\n"
+            "assert not child or os.wait()[1] == 0"
+        )
+        self.assertEqual((program.communicate()[1], program.returncode), ("", 0))
+
+
+class Asyncio(unittest.IsolatedAsyncioTestCase):
+    async def asyncSetUp(self) -> None:
+        asyncio.get_running_loop().set_debug(False)
+        self.client = await self.enterAsyncContext(tenure.AsyncClient())
+        self.name = uuid.uuid4().hex
+
+    async def test_a_loss_cancels_the_body_and_not_what_follows(self) -> None:
+        with self.assertRaises(tenure.LockLost):
+            async with self.client.lock(self.name, ttl=3, renew=False):
+                await asyncio.Event().wait()
+        task = asyncio.current_task()
+        self.assertEqual(task and task.cancelling(), 0)
+
+    async def test_a_loss_that_the_body_finds_cancels_nothing_later(self) -> None:
+        with self.assertRaises(tenure.LockLost):
+            async with self.client.campaign(self.name, "a") as lead:
+                force(lead)
+                await lead.proclaim("b")
+        self.assertTrue(await lead.wait_lost())
+        self.assertIsNone(await self.client.leader(self.name))
+
+    async def test_a_timeout_around_the_block_stays_a_timeout(self) -> None:
+        with self.assertRaises(TimeoutError):
+            async with asyncio.timeout(None) as limit, self.client.lock(self.name):
+                limit.reschedule(0)
+                await asyncio.Event().wait()
+        async with self.client.lock(self.name, wait="10s"):
+            pass
+
+    async def test_tasks_may_share_a_claim(self) -> None:
+        claim, both = self.client.lock(self.name, shared=True), asyncio.Barrier(2)
+
+        async def read(after: asyncio.Task[None] | None) -> None:
+            async with claim as lock:
+                await both.wait()
+                if after:
+                    await after
+                lock.check()
+
+        await read(asyncio.create_task(read(None)))
+
+
+if __name__ == "__main__":
+    unittest.main()

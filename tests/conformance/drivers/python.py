@@ -1,0 +1,237 @@
+"""Drives the Python client as README.md describes. The argument is `threads` or `asyncio`."""
+
+import asyncio
+import json
+import os
+import sys
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import Future
+from typing import Any
+
+import tenure
+
+Json = dict[str, Any]
+STEP = 0.02
+CLAIMS = ("lock", "take", "campaign")
+ENDINGS = ("release", "resign", "done", "fail")
+writing = threading.Lock()
+# By the id of the request that made them.
+clients: dict[int, Any] = {}
+cancels: dict[int, Callable[[], object]] = {}
+works: dict[int, "Work"] = {}
+
+
+class Failed(Exception):
+    """Leaves the block of an item as a failed attempt."""
+
+
+def say(line: Json) -> None:
+    with writing:
+        print(json.dumps(line), flush=True)
+
+
+def refuse(id: int, error: BaseException) -> None:
+    code = "cancelled" if isinstance(error, asyncio.CancelledError) else "driver"
+    say({"id": id, "error": getattr(error, "code", code), "detail": repr(error)})
+
+
+def shown(leader: tenure.Leader | None) -> Json:
+    return {"leader": leader and {"fence": str(leader.fence), "value": leader.value}}
+
+
+def connect(kind: Callable[..., Any], ask: Json) -> None:
+    named = {name: ask.get(name) for name in ("api_key", "ca", "zone")}
+    clients[ask["id"]] = kind(ask["urls"], patience=ask["patience_ms"] / 1000, **named)
+
+
+def claim(ask: Json) -> Any:
+    client, ttl = clients[ask["client"]], f"{ask['ttl_ms']}ms"
+    if ask["op"] == "campaign":
+        return client.campaign(ask["name"], ask["value"], ttl=ttl)
+    if ask["op"] == "take":
+        return client.take(ask["queue"], ttl=ttl, wait=ask["wait_ms"] / 1000)
+    options = ("shared", "permits", "capacity", "limits", "renew")
+    named = {name: ask[name] for name in options if name in ask}
+    if "name" not in ask:
+        return client.limits(named.pop("limits"), ttl=ttl, wait=ask["wait_ms"] / 1000, **named)
+    return client.lock(ask["name"], ttl=ttl, wait=ask["wait_ms"] / 1000, **named)
+
+
+def call(ask: Json) -> Any:
+    """Makes a request that is neither a claim nor its end. With asyncio it returns a coroutine."""
+    client = clients[ask["client"]]
+    match ask["op"]:
+        case "push":
+            return client.push(ask["queue"], ask["data"], channel=ask.get("channel"))
+        case "set_limit":
+            return client.set_limit(ask["name"], group=ask["group"], max=ask["max"])
+        case "remove_limit":
+            return client.remove_limit(ask["name"])
+        case "leader":
+            return client.leader(ask["name"])
+        case "proclaim":
+            return works[ask["handle"]].lock.proclaim(ask["value"])
+    raise ValueError(ask["op"])
+
+
+def result(ask: Json, value: Any) -> Json:
+    return {"item": value} if ask["op"] == "push" else shown(value) if ask["op"] == "leader" else {}
+
+
+class Work:
+    """The body of a block, from the grant on."""
+
+    def __init__(self, id: int, lock: Any) -> None:
+        self.id, self.lock = id, lock
+        self.untold = self.trusted = 0.0
+        self.ending: str | None = None
+        self.ended: Future[BaseException | None] = Future()
+        works[id] = self
+        ok: Json = {"fence": str(lock.fence)}
+        if isinstance(lock, tenure.Item | tenure.AsyncItem):
+            ok |= {"item": lock.id, "data": lock.data.decode(), "attempt": lock.attempt}
+        say({"id": id, "ok": ok})
+
+    def step(self, at: float) -> None:
+        self.untold = at
+        if self.lock.held:
+            self.trusted = at
+
+    def told(self) -> None:
+        say({"event": "lost", "handle": self.id, "untold": self.untold, "trusted": self.trusted})
+
+    def check(self, ask: Json) -> Json:
+        time.sleep(ask.get("block_ms", 0) / 1000)
+        return {"at": time.monotonic(), "held": self.lock.held}
+
+
+def left(ask: Json, error: BaseException | None) -> None:
+    """Reports how a claim's block ended, or that it never began."""
+    if ask["id"] in works:
+        works[ask["id"]].ended.set_result(None if isinstance(error, Failed) else error)
+    elif error:
+        refuse(ask["id"], error)
+
+
+def hold_in_thread(ask: Json, wanted: Any) -> None:
+    try:
+        with wanted as lock:
+            work = Work(ask["id"], lock)
+            while not work.ending:
+                at = time.monotonic()
+                if lock.wait_lost(STEP):
+                    work.told()
+                    break
+                work.step(at)
+            if work.ending == "fail":
+                raise Failed
+            if work.ending in ("release", "resign"):
+                getattr(lock, work.ending)()
+    except Exception as error:
+        left(ask, error)
+    else:
+        left(ask, None)
+
+
+async def hold_in_task(ask: Json) -> None:
+    try:
+        async with claim(ask) as lock:
+            work = Work(ask["id"], lock)
+            del cancels[ask["id"]]
+            try:
+                while not work.ending:
+                    work.step(time.monotonic())
+                    await asyncio.sleep(STEP)
+            except asyncio.CancelledError:
+                work.told()
+                raise
+            if work.ending == "fail":
+                raise Failed
+            if work.ending in ("release", "resign"):
+                await getattr(lock, work.ending)()
+    except (Exception, asyncio.CancelledError) as error:
+        left(ask, error)
+    else:
+        left(ask, None)
+
+
+def serve_in_thread(ask: Json) -> None:
+    ok: Json = {}
+    try:
+        if ask["op"] == "check":
+            ok = works[ask["handle"]].check(ask)
+        elif ask["op"] in ENDINGS:
+            works[ask["handle"]].ending = ask["op"]
+            if error := works[ask["handle"]].ended.result():
+                raise error
+        elif ask["op"] == "observe":
+            say({"id": ask["id"], "ok": {}})
+            for leader in clients[ask["client"]].observe(ask["name"]):
+                say({"event": "leader", "handle": ask["id"], **shown(leader)})
+        else:
+            ok = result(ask, call(ask))
+        say({"id": ask["id"], "ok": ok})
+    except Exception as error:
+        refuse(ask["id"], error)
+
+
+async def serve_in_task(ask: Json) -> None:
+    ok: Json = {}
+    try:
+        if ask["op"] == "check":
+            ok = works[ask["handle"]].check(ask)
+        elif ask["op"] in ENDINGS:
+            works[ask["handle"]].ending = ask["op"]
+            if error := await asyncio.wrap_future(works[ask["handle"]].ended):
+                raise error
+        elif ask["op"] == "observe":
+            say({"id": ask["id"], "ok": {}})
+            async for leader in clients[ask["client"]].observe(ask["name"]):
+                say({"event": "leader", "handle": ask["id"], **shown(leader)})
+        else:
+            ok = result(ask, await call(ask))
+        say({"id": ask["id"], "ok": ok})
+    except Exception as error:
+        refuse(ask["id"], error)
+
+
+def at_once(kind: Callable[..., Any], ask: Json) -> bool:
+    """Serves a request that needs no server, and tells whether it was one."""
+    if ask["op"] == "connect":
+        connect(kind, ask)
+    elif ask["op"] == "cancel":
+        cancels.get(ask["request"], lambda: None)()
+    else:
+        return False
+    say({"id": ask["id"], "ok": {}})
+    return True
+
+
+def with_threads() -> None:
+    for ask in map(json.loads, sys.stdin):
+        if ask["op"] in CLAIMS:
+            wanted = claim(ask)
+            cancels[ask["id"]] = wanted.cancel
+            threading.Thread(target=hold_in_thread, args=(ask, wanted), daemon=True).start()
+        elif not at_once(tenure.Client, ask):
+            threading.Thread(target=serve_in_thread, args=(ask,), daemon=True).start()
+
+
+async def with_asyncio() -> None:
+    tasks = []
+    while line := await asyncio.to_thread(sys.stdin.readline):
+        ask = json.loads(line)
+        if ask["op"] in CLAIMS:
+            tasks.append(asyncio.create_task(hold_in_task(ask)))
+            cancels[ask["id"]] = tasks[-1].cancel
+        elif not at_once(tenure.AsyncClient, ask):
+            tasks.append(asyncio.create_task(serve_in_task(ask)))
+    os._exit(0)
+
+
+if sys.argv[1] == "threads":
+    with_threads()
+else:
+    asyncio.run(with_asyncio())

@@ -1,0 +1,108 @@
+"""TCP proxies between one client and the servers, which a case can cut and block."""
+
+import asyncio
+import contextlib
+from dataclasses import dataclass, field
+
+
+@dataclass(eq=False)
+class _Connection:
+    server: int
+    task: object  # the event loop alone would not keep it alive
+    ends: list[asyncio.StreamWriter] = field(default_factory=list)
+    is_marked: bool = False
+
+
+class Network:
+    """The ways from one client to the HTTP and the native port of each server."""
+
+    def __init__(self) -> None:
+        self.http: list[str] = []
+        self.native: list[str] = []
+        self.last_used = 0
+        self._listeners: list[asyncio.Server] = []
+        self._connections: set[_Connection] = set()
+        self._silent: set[int] = set()
+        self._mark: bytes | None = None
+        self._changed = asyncio.Event()
+
+    async def open(self, ports: list[int]) -> None:
+        for server, port in enumerate(ports):
+            self.http.append(await self._listen(server, port))
+            self.native.append(await self._listen(server, port + 1))
+
+    async def _listen(self, server: int, port: int) -> str:
+        async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            connection = _Connection(server, asyncio.current_task(), [writer])
+            self._connections.add(connection)
+            with contextlib.suppress(OSError, asyncio.CancelledError):
+                answers, requests = await asyncio.open_connection("127.0.0.1", port)
+                connection.ends.append(requests)
+                await asyncio.gather(
+                    self._carry(connection, reader, requests, is_answer=False),
+                    self._carry(connection, answers, writer, is_answer=True),
+                )
+            self._cut(connection)
+
+        self._listeners.append(await asyncio.start_server(serve, "127.0.0.1", 0))
+        return f"127.0.0.1:{self._listeners[-1].sockets[0].getsockname()[1]}"
+
+    async def _carry(
+        self,
+        connection: _Connection,
+        source: asyncio.StreamReader,
+        sink: asyncio.StreamWriter,
+        is_answer: bool,
+    ) -> None:
+        while True:
+            data = b""
+            with contextlib.suppress(OSError):
+                data = await source.read(65536)
+            if self._mark and not is_answer and self._mark in data:
+                connection.is_marked = True
+            while connection in self._connections and (
+                connection.server in self._silent or (is_answer and connection.is_marked)
+            ):
+                await self._changed.wait()
+            if not data or connection not in self._connections or sink.is_closing():
+                sink.close()
+                return
+            if is_answer:
+                self.last_used = connection.server
+            sink.write(data)
+
+    def _cut(self, connection: _Connection) -> None:
+        self._connections.discard(connection)
+        for end in connection.ends:
+            end.transport.abort()
+
+    def _wake(self) -> None:
+        self._changed.set()
+        self._changed = asyncio.Event()
+
+    def cut(self) -> None:
+        """Closes all connections, and drops what they have not delivered."""
+        for connection in list(self._connections):
+            self._cut(connection)
+        self._wake()
+
+    def silence(self, *servers: int) -> None:
+        """Delivers nothing to or from these servers, not even the end of a connection."""
+        self._silent.update(servers)
+
+    def withhold_answers(self, mark: str) -> None:
+        """Delivers no more answers on connections on which the client sends this text."""
+        self._mark = mark.encode()
+
+    def mend(self) -> None:
+        """Delivers everything again, also what was held back."""
+        self._mark = None
+        self._silent.clear()
+        for connection in self._connections:
+            connection.is_marked = False
+        self._wake()
+
+    def close(self) -> None:
+        for listener in self._listeners:
+            listener.close()
+        self.cut()

@@ -1,0 +1,208 @@
+"""What a case works with: driver processes, their clients, and the servers."""
+
+import asyncio
+import contextlib
+import itertools
+import json
+import time
+import uuid
+from collections import defaultdict
+from collections.abc import Awaitable, Callable, Generator
+from dataclasses import dataclass
+from urllib.parse import quote
+
+from cluster import ENVIRONMENT, Cluster, Json, until
+from network import Network
+
+# A ttl or wait that no case outlasts.
+LONG = 120_000
+
+
+class Refused(Exception):
+    """A driver answered with an error."""
+
+    def __init__(self, line: Json) -> None:
+        super().__init__(line)
+        self.code: str = line["error"]
+
+
+async def refused(answer: Awaitable[object], *codes: str) -> None:
+    """Expects one of these errors."""
+    try:
+        got = await answer
+    except Refused as error:
+        assert error.code in codes, f"expected {codes}, got {error}"
+    else:
+        raise AssertionError(f"expected {codes}, got {got}")
+
+
+class Driver:
+    """A driver process."""
+
+    def __init__(self, process: asyncio.subprocess.Process) -> None:
+        self.process = process
+        self.events: dict[int, asyncio.Queue[Json]] = defaultdict(asyncio.Queue)
+        self._ids = itertools.count(1)
+        self._open: dict[int, asyncio.Future[Json]] = {}
+        self._reading = asyncio.create_task(self._read())
+
+    @classmethod
+    async def start(cls, command: list[str]) -> "Driver":
+        pipe = asyncio.subprocess.PIPE
+        return cls(
+            await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe, env=ENVIRONMENT)
+        )
+
+    async def _read(self) -> None:
+        assert self.process.stdout
+        async for text in self.process.stdout:
+            line = json.loads(text)
+            if "event" in line:
+                self.events[line["handle"]].put_nowait(line)
+            elif (answer := self._open.pop(line["id"], None)) and not answer.done():
+                answer.set_result(line)
+        for answer in self._open.values():
+            if not answer.done():
+                answer.set_result({"error": "exit", "detail": "the driver has ended"})
+
+    def send(self, op: str, **fields: object) -> "Call":
+        assert self.process.stdin and not self._reading.done(), "the driver has ended"
+        id = next(self._ids)
+        self._open[id] = asyncio.get_running_loop().create_future()
+        self.process.stdin.write(json.dumps({"id": id, "op": op, **fields}).encode() + b"\n")
+        return Call(self, id, fields.get("client"), self._open[id])
+
+    async def stop(self) -> None:
+        with contextlib.suppress(ProcessLookupError):
+            self.process.kill()
+        await self.process.wait()
+
+
+class Call:
+    """A request that is sent. Awaiting it gives itself, with the answer in `ok`."""
+
+    def __init__(self, driver: Driver, id: int, client: object, line: asyncio.Future[Json]) -> None:
+        self.id = id
+        self.ok: Json = {}
+        self._driver, self._client, self._line = driver, client, line
+
+    def __repr__(self) -> str:
+        return f"answer {self.ok}"
+
+    def __await__(self) -> Generator[object, None, "Call"]:
+        line = yield from self._line.__await__()
+        if "error" in line:
+            raise Refused(line)
+        self.ok = line["ok"]
+        return self
+
+    @property
+    def is_answered(self) -> bool:
+        return self._line.done()
+
+    @property
+    def fence(self) -> int:
+        return int(self.ok["fence"])
+
+    def then(self, op: str, **fields: object) -> "Call":
+        """Sends a request about the lock that this one got."""
+        return self._driver.send(op, client=self._client, handle=self.id, **fields)
+
+    def cancel(self) -> "Call":
+        return self._driver.send("cancel", client=self._client, request=self.id)
+
+    async def event(self) -> Json:
+        return await self._driver.events[self.id].get()
+
+    async def is_held(self) -> bool:
+        return (await self.then("check")).ok["held"] and self._driver.events[self.id].empty()
+
+
+@dataclass
+class Client:
+    """A client in a driver, with its own network."""
+
+    driver: Driver
+    id: int
+    network: Network
+
+    def send(self, op: str, **fields: object) -> Call:
+        return self.driver.send(op, client=self.id, **fields)
+
+    def lock(self, name: str, ttl_ms: int = LONG, wait_ms: int = 0, **fields: object) -> Call:
+        return self.send("lock", name=name, ttl_ms=ttl_ms, wait_ms=wait_ms, **fields)
+
+    def limits(self, pairs: str, wait_ms: int = 0, **fields: object) -> Call:
+        return self.send("lock", limits=pairs, ttl_ms=LONG, wait_ms=wait_ms, **fields)
+
+    def take(self, queue: str, ttl_ms: int = LONG, wait_ms: int = LONG) -> Call:
+        return self.send("take", queue=queue, ttl_ms=ttl_ms, wait_ms=wait_ms)
+
+
+@dataclass
+class Clusters:
+    """The servers that all cases share. No case kills `calm` or `foreign`."""
+
+    plain: Cluster
+    secure: Cluster
+    calm: Cluster
+    foreign: Cluster
+
+
+class Scene:
+    """One case with one driver. `name` is its own name for locks, queues, limits and users."""
+
+    def __init__(self, clusters: Clusters, command: list[str], driver: Driver) -> None:
+        self.name = f"n{uuid.uuid4().hex[:12]}"
+        self.clusters = clusters
+        self.cluster = clusters.plain
+        self._command, self._driver = command, driver
+        self._networks: list[Network] = []
+        self._processes: list[Driver] = []
+
+    async def client(self, own_process: bool = False, **fields: object) -> Client:
+        driver = self._driver
+        if own_process:
+            driver = await Driver.start(self._command)
+            self._processes.append(driver)
+        network = Network()
+        self._networks.append(network)
+        await network.open(self.cluster.ports)
+        urls = [f"{'https' if self.cluster.ca else 'http'}://{at}" for at in network.http]
+        ca = {"ca": str(self.cluster.ca)} if self.cluster.ca else {}
+        fields = {"urls": urls, "endpoints": network.native, "patience_ms": 30_000, **ca, **fields}
+        return Client(driver, (await driver.send("connect", **fields)).id, network)
+
+    async def storm(self) -> None:
+        """Kills the leader, and cuts all connections of this case's clients."""
+        await self.cluster.kill_leader()
+        for network in self._networks:
+            network.cut()
+
+    async def view(self, name: str | None = None) -> Json:
+        """The lock as the servers see it."""
+        return await self.cluster.ask(f"GET /v1/locks/{quote(name or self.name, safe='')}")
+
+    async def sees(self, wanted: Callable[[Json], object]) -> Json:
+        """Waits until the lock is as wanted."""
+
+        async def look() -> Json | None:
+            view = await self.view()
+            return view if wanted(view) else None
+
+        return await until(look)
+
+    async def items(self) -> list[Json]:
+        listed: list[Json] = (await self.cluster.ask(f"GET /v1/queues/{self.name}/items"))["items"]
+        return listed
+
+    async def rival(self) -> float:
+        """Waits for the lock as another client. Returns a time at which that client had it."""
+        await self.cluster.ask(f"POST /v1/locks/{self.name}", ttl=LONG, wait=LONG)
+        return time.monotonic()
+
+    async def close(self) -> None:
+        for network in self._networks:
+            network.close()
+        for driver in self._processes:
+            await driver.stop()
