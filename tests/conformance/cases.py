@@ -141,7 +141,8 @@ async def the_holder_of_a_taken_lock_is_told_before_its_ttl_ends(s: Scene) -> No
     path = f"/v1/locks/{s.name}:force-unlock"
     await s.cluster.ask(f"POST {path}", fence=lock.fence, hard=True, reason="x")
     await s.storm()
-    assert (await lock.event())["untold"] < began + 17
+    lost = await lock.event()
+    assert began < lost["trusted"] <= lost["untold"] < began + 17
     assert not await lock.is_held()
 
 
@@ -282,12 +283,13 @@ async def a_cancelled_claim_gives_back_a_grant_that_it_never_saw(s: Scene) -> No
 async def a_killed_waiting_client_blocks_no_other(s: Scene) -> None:
     first = await (await s.client()).lock(s.name)
     doomed = await s.client(own_process=True)
-    doomed.lock(s.name, SHORT, LONG)
+    doomed.lock(s.name, 500, LONG)
     await s.sees(lambda view: view["waiting"])
     await doomed.driver.stop()
     await s.storm()
     await first.then("release")
-    await s.rival()
+    released = time.monotonic()
+    assert await s.rival() - released < 4  # the servers keep a lock for 5 s after a 202
 
 
 @case
