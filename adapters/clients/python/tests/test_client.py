@@ -132,6 +132,23 @@ class Threads(unittest.TestCase):
             raise KeyError
         self.assertEqual(ask(f"queues/{self.name}/items")["items"][0]["state"], "failed")
 
+    def test_the_options_of_a_queue_reach_the_server(self) -> None:
+        self.client.push(self.name, "late", channel='to="a"', priority=9, delay="1h")
+        self.client.push(self.name, "low", channel='to="b"', retry="back")
+        self.client.push(self.name, "old", channel='to="c"', priority=5)
+        self.client.push(self.name, "new", channel='to="c"', priority=5, replace=True)
+        self.client.push(self.name, "other", channel='to="d"', priority=7)
+        with self.client.take(self.name, order="priority", selector='to!="d"') as item:
+            self.assertEqual((item.data, item.channel), (b"new", '{to="c"}'))
+
+    def test_an_override_counts_instead_of_its_limit(self) -> None:
+        pairs = f'k{self.name}="web"'
+        self.client.set_limit(self.name, group=f"k{self.name}", max=0)
+        self.client.set_limit(f"{self.name}/web", group=pairs, max=None)
+        with self.client.limits(pairs, wait=0):
+            self.client.remove_limit(f"{self.name}/web")
+        self.assertRaises(tenure.NotAcquired, self.client.limits(pairs, wait=0).acquire)
+
     def test_dots_are_names(self) -> None:
         with self.client.lock("..") as lock:
             self.assertEqual(lock.name, "..")

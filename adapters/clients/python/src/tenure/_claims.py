@@ -8,7 +8,7 @@ import os
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Generic, TypeVar
+from typing import Generic, Literal, TypeVar
 
 from ._errors import LockLost, TenureError, Unavailable
 from ._http import Pool, Request, Servers, new_key, segment
@@ -17,6 +17,8 @@ from ._schema import GrantBody, TicketBody
 from ._time import Duration, millis, now, seconds
 
 _WAIT_MAX = 24 * 3600.0
+# How often a claim begins again after its wait, if its grants end before they arrive.
+_MISSES_MAX = 2
 _TIMEOUTS = ("wait-timeout", "no-item")
 # How long a caller that is cancelled or has lost its lock waits for the servers to hear of it.
 FAREWELL = 1.0
@@ -41,7 +43,7 @@ class Wish:
 
     async def obtain(self) -> Lease:
         """Waits for the grant. If it is cancelled, it leaves neither ticket nor grant."""
-        until = now() + self.wait
+        until, misses = now() + self.wait, 0
         while True:
             wait = min(max(until - now(), 0), _WAIT_MAX)
             fields = {**self.fields, "wait": millis(wait)}
@@ -49,8 +51,9 @@ class Wish:
                 lease = await self._claim(Request("POST", self.path, fields, None, new_key(), wait))
             except TenureError as error:
                 # The grant ended before the client heard of it, or the longest wait is over.
-                is_missed = error.code in ("over", "lost")
-                if not is_missed and not (wait == _WAIT_MAX and error.code in _TIMEOUTS):
+                if error.code in ("over", "lost") and misses < _MISSES_MAX:
+                    misses += now() >= until
+                elif wait < _WAIT_MAX or error.code not in _TIMEOUTS:
                     raise
             else:
                 return await self._publish(lease)
@@ -59,6 +62,8 @@ class Wish:
         sent = now()
         try:
             grant: GrantBody = (await self.servers.ask(request)).body
+            if self.path.endswith(":take") and not grant.get("item"):
+                raise LockLost("lost", "the attempt had ended when its answer arrived")
             lease = Lease(self.servers, self.path, grant, sent)
             await lease.confirm()
         except Unavailable:
@@ -209,13 +214,16 @@ class Claims(ABC, Generic[ForLock, ForItem, ForLead]):
         ttl: Duration = "30s",
         wait: Duration | None = None,
         selector: str | None = None,
+        order: Literal["oldest", "round-robin", "random", "priority"] | None = None,
     ) -> ForItem:
         """A claim for the next item of a queue, of a channel that matches `selector`.
 
         If its block ends, the item is done. If the block raises, the attempt has failed.
         """
         path = f"{self._servers.root}/queues/{segment(queue)}:take"
-        return self._for_item(self._wish(path, {"selector": selector}, ttl, wait, True))
+        return self._for_item(
+            self._wish(path, {"selector": selector, "order": order}, ttl, wait, True)
+        )
 
     def campaign(
         self, name: str, value: str, *, ttl: Duration = "30s", wait: Duration | None = None

@@ -190,8 +190,7 @@ class HeldItem(Held):
     def __init__(self, lease: Lease) -> None:
         super().__init__(lease)
         item = lease.grant.get("item")
-        if item is None:
-            raise TenureError("no-item", "the server granted a channel without an item")
+        assert item, "a claim gives out no channel without its item"
         self._item = item
 
     @property

@@ -7,7 +7,7 @@ from typing import Any, Literal
 from ._claims import Claims
 from ._http import Request, new_key, segment
 from ._lease import content
-from ._schema import EventsBody, LockBody, PushedBody
+from ._schema import LockBody, PushedBody
 from ._time import Duration, millis, seconds
 
 AnyClient = Claims[Any, Any, Any]
@@ -32,6 +32,8 @@ async def push(
     channel: str | None = None,
     replace: bool = False,
     delay: Duration = 0,
+    priority: int | None = None,
+    retry: Literal["front", "back"] | None = None,
     attempts: int | Literal["none"] | None = None,
 ) -> str:
     """Adds an item to the channel with the pairs `channel`, and returns its number."""
@@ -40,6 +42,8 @@ async def push(
         "channel": channel,
         "replace": replace,
         "delay": millis(seconds("delay", delay)),
+        "priority": priority,
+        "retry": retry,
         "attempts": attempts,
     }
     path = f"{self._servers.root}/queues/{segment(queue)}/items"
@@ -51,14 +55,12 @@ async def push(
 async def set_limit(self: AnyClient, name: str, *, group: str, max: int | None) -> None:
     """Adds a limit of `max` claims for each value of `group`, or changes it. `None` counts."""
     fields = {"group": group, "max": "none" if max is None else max}
-    path = f"{self._servers.root}/limits/{segment(name)}"
-    await self._servers.ask(Request("PUT", path, fields, key=new_key()))
+    await self._servers.ask(Request("PUT", _limit_path(self, name), fields, key=new_key()))
 
 
 async def remove_limit(self: AnyClient, name: str) -> None:
     """Removes a limit."""
-    path = f"{self._servers.root}/limits/{segment(name)}"
-    await self._servers.ask(Request("DELETE", path, key=new_key()))
+    await self._servers.ask(Request("DELETE", _limit_path(self, name), key=new_key()))
 
 
 async def leader(self: AnyClient, name: str) -> Leader | None:
@@ -76,18 +78,15 @@ async def observe(self: AnyClient, name: str) -> AsyncGenerator[Leader | None, N
         if known != [leader]:
             known = [leader]
             yield leader
-        await _event(self, name, answer.index)
-
-
-async def _event(self: AnyClient, name: str, since: str | None) -> None:
-    while True:
-        fields = {"lock": name, "since": since, "wait": millis(_POLL)}
+        # The lock is read again even without an event, since this server may be cut off.
+        fields = {"lock": name, "since": answer.index, "wait": millis(_POLL)}
         path = f"{self._servers.root}/events"
-        request = Request("GET", path, fields, wait=_POLL, silence=_POLL + 1)
-        page: EventsBody = (await self._servers.ask(request)).body
-        if page["events"] or page.get("cut"):
-            return
-        since = page["since"]
+        await self._servers.ask(Request("GET", path, fields, wait=_POLL, silence=_POLL + 1))
+
+
+def _limit_path(client: AnyClient, name: str) -> str:
+    """The path of a limit, or of the override `LIMIT/OVERRIDE`."""
+    return f"{client._servers.root}/limits/" + "/overrides/".join(map(segment, name.split("/", 1)))
 
 
 def _leader(lock: LockBody) -> Leader | None:

@@ -5,12 +5,6 @@ from __future__ import annotations
 from typing import NotRequired, TypedDict
 
 
-class EventsBody(TypedDict):
-    events: list[EventBody]
-    since: str
-    cut: NotRequired[bool]
-
-
 class GrantBody(TypedDict):
     lock: str
     token: str
@@ -83,22 +77,6 @@ class TicketBody(TypedDict):
     ticket: str
     position: NotRequired[int | None]
     kept: bool
-
-
-class EventBody(TypedDict):
-    event: str
-    lock: str
-    mode: str
-    permits: NotRequired[int | None]
-    capacity: NotRequired[int | None]
-    holder: str
-    fence: NotRequired[int | None]
-    ticket: NotRequired[str | None]
-    lock_delay_ms: NotRequired[int | None]
-    by: NotRequired[str | None]
-    reason: NotRequired[str | None]
-    at: str
-    age_ms: int
 
 
 class PartBody(TypedDict):
