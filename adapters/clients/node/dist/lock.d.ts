@@ -1,0 +1,57 @@
+/** A lock that this program holds. While the client renews it, it keeps the process alive. */
+export declare class Lock implements AsyncDisposable {
+    #private;
+    get name(): string;
+    /** The number to send to your storage with each write. It is greater than all earlier ones. */
+    get fence(): number;
+    /** The secret that renews and releases the lock. */
+    get token(): string;
+    /** Aborts with a `LockLost` when the work must stop. A release does not abort it. */
+    get signal(): AbortSignal;
+    /** Whether the program may rely on the lock. It reads the clock, so it is right in a blocked event loop. */
+    get held(): boolean;
+    /** Whether an operator wants the lock back. The signal aborts before the operator's time is over. */
+    get revoked(): boolean;
+    /** Throws a `LockLost` unless the lock is held. */
+    check(): void;
+    /** Releases the lock. If no server answers, the lock ends with its ttl. */
+    release(): Promise<void>;
+    /** Calls `work`, and then gives the lock back. Rejects with a `LockLost` if it was lost meanwhile. */
+    run<T>(work: (lock: this) => T | PromiseLike<T>): Promise<T>;
+    /** Rejects with a `LockLost` if the lock was lost. If the block threw too, both are in a `SuppressedError`. */
+    [Symbol.asyncDispose](): Promise<void>;
+    /** Gives the lock back after a block, which is known to have succeeded or not. */
+    protected leave(_hasSucceeded: boolean): Promise<void>;
+    /** Gives the lock back by `how`, or repeats the outcome of an earlier call. */
+    protected end(how: () => Promise<void>): Promise<void>;
+    /** Gives back what may be left of a lost lock. */
+    protected abandon(): Promise<void>;
+}
+/** An item of a work queue, with the lock of its channel. `release()` puts it back, and counts no attempt. */
+export declare class Item extends Lock {
+    #private;
+    get id(): string;
+    /** The pairs of its channel, if that has any. */
+    get channel(): string | undefined;
+    /** The data as text. */
+    get data(): string;
+    get bytes(): Buffer;
+    /** The number of this attempt. The first is 1. */
+    get attempt(): number;
+    /** Removes the item from its queue. Rejects with a `LockLost` if a worker will get it again. */
+    done(): Promise<void>;
+    /** Reports a failed attempt. So does the end of `await using` without `done()`. */
+    fail(): Promise<void>;
+    protected leave(hasSucceeded: boolean): Promise<void>;
+    protected abandon(): Promise<void>;
+}
+/** The lock of an election's leader. */
+export declare class Leadership extends Lock {
+    #private;
+    /** Publishes a value of at most 4 KiB, such as the leader's address. */
+    proclaim(value: string, options?: {
+        signal?: AbortSignal;
+    }): Promise<void>;
+    /** Gives up the lead. */
+    resign(): Promise<void>;
+}

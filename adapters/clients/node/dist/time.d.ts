@@ -1,0 +1,13 @@
+/** Milliseconds, or text with units: `"250ms"`, `"30s"`, `"1m30s"`, `"2h"`, `"7d"`. */
+export type Duration = number | string;
+/** The milliseconds of the option `name`. */
+export declare function millis(name: string, duration: Duration): number;
+/** A time as the servers read it. */
+export declare function span(ms: number): string;
+/**
+ * The milliseconds by which the client counts leases. The monotonic clock stands still while the
+ * machine is suspended, so each forward step of the wall clock counts, too.
+ */
+export declare function now(): number;
+/** Waits a moment for a cleanup, which then goes on in the background. Its failure is ignored. */
+export declare function briefly(cleanup: Promise<unknown>): Promise<void>;

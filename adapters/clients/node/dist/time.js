@@ -1,0 +1,44 @@
+const UNITS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+const PART = /(\d+(?:\.\d+)?)\s*(ms|s|m|h|d)\s*/g;
+/** The milliseconds of the option `name`. */
+export function millis(name, duration) {
+    if (typeof duration === "number" && duration >= 0)
+        return duration;
+    let sum = 0;
+    const text = String(duration).trim().toLowerCase();
+    const rest = text.replace(PART, (_, count, unit) => {
+        sum += Number(count) * (UNITS[unit] ?? NaN);
+        return "";
+    });
+    if (text !== "" && rest === "")
+        return sum;
+    throw new RangeError(`${name} is "${duration}": give a number of milliseconds, or text with units, such as "1m30s"`);
+}
+/** A time as the servers read it. */
+export function span(ms) {
+    return `${Math.ceil(ms)}ms`;
+}
+/** A smaller difference between the two clocks is rounding, or a normal correction. */
+const STEP_MS = 50;
+let last = { steady: performance.now(), wall: Date.now() };
+let suspended = 0;
+/**
+ * The milliseconds by which the client counts leases. The monotonic clock stands still while the
+ * machine is suspended, so each forward step of the wall clock counts, too.
+ */
+export function now() {
+    const read = { steady: performance.now(), wall: Date.now() };
+    const ahead = read.wall - last.wall - (read.steady - last.steady);
+    if (ahead > STEP_MS)
+        suspended += ahead;
+    last = read;
+    return read.steady + suspended;
+}
+/** How long a caller waits for a cleanup. */
+const CLEANUP_MS = 1000;
+/** Waits a moment for a cleanup, which then goes on in the background. Its failure is ignored. */
+export async function briefly(cleanup) {
+    let timer;
+    await Promise.race([cleanup.catch(() => { }), new Promise((resolve) => (timer = setTimeout(resolve, CLEANUP_MS)))]);
+    clearTimeout(timer);
+}

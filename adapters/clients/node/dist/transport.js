@@ -1,0 +1,148 @@
+import { randomUUID } from "node:crypto";
+import { TenureError, Unavailable, refusal } from "./errors.js";
+import { Server, Untrusted } from "./exchange.js";
+import { now } from "./time.js";
+/** After so much silence the client also asks the next server. It doubles each time. */
+const SILENCE_MS = { first: 1000, most: 10_000 };
+/** The pause after all servers have failed. It doubles, too. */
+const PAUSE_MS = { first: 50, most: 500 };
+const OPEN_ATTEMPTS = 3;
+/** The servers remember an `Idempotency-Key` for a minute. */
+const KEY_MS = 50_000;
+/** The address of a lock within its zone. The names `.` and `..` need quotes there. */
+export function lockPath(name) {
+    if (typeof name !== "string" || name === "")
+        throw new TypeError("the name of a lock must be a string, and not empty");
+    return `/locks/${encodeURIComponent(name.replace(/^\.\.?$/, '"$&"'))}`;
+}
+/**
+ * Repeats a request at one server after another, until one knows its outcome. A silent attempt stays
+ * open meanwhile: so a slow network costs no renewal, and a waiting claim always has a connection.
+ */
+export class Transport {
+    #settings;
+    #servers;
+    #preferred = 0;
+    constructor(settings) {
+        this.#settings = settings;
+        this.#servers = settings.urls.map((url) => new Server(url, settings.ca));
+    }
+    get patience() {
+        return this.#settings.patience;
+    }
+    async send(request) {
+        const needsKey = request.key === undefined && !["GET", "PATCH"].includes(request.method);
+        const patience = Math.min(request.patience ?? this.patience, needsKey ? KEY_MS : Infinity);
+        const open = [];
+        try {
+            return (await this.#repeat({ ...request, ...(needsKey && { key: randomUUID() }) }, patience, open));
+        }
+        finally {
+            for (const attempt of open)
+                attempt.closer.abort();
+        }
+    }
+    async #repeat(request, patience, open) {
+        const [first, count] = [this.#preferred, this.#servers.length];
+        const last = now() + (request.wait ?? 0) + patience;
+        const failures = new Map();
+        let end = last;
+        let silence = request.silence ?? SILENCE_MS.first;
+        let rest = PAUSE_MS.first;
+        for (let turn = 0;; turn += 1) {
+            request.signal?.throwIfAborted();
+            if (open.length === OPEN_ATTEMPTS)
+                open.shift()?.closer.abort();
+            open.push(this.#attempt(this.#servers[(first + turn) % count], request));
+            let next = Math.min(now() + silence, last);
+            let isSilent = true;
+            for (let ended; (ended = await firstOf(open, next - now(), request)); isSilent = false) {
+                const { server, outcome } = ended;
+                if (!(outcome instanceof Error) || isFinal(outcome)) {
+                    this.#preferred = this.#servers.indexOf(server);
+                    if (outcome instanceof Error)
+                        throw outcome;
+                    return outcome;
+                }
+                failures.set(server, outcome);
+                end = Math.min(end, now() + patience);
+                if (this.#servers.every((each) => failures.get(each) instanceof Untrusted))
+                    throw this.#unavailable(failures);
+                const asked = outcome instanceof TenureError ? (outcome.problem?.retry_after_ms ?? 0) : 0;
+                const isRoundOver = (turn + 1) % count === 0;
+                if (isRoundOver)
+                    rest = Math.min(rest * 2, PAUSE_MS.most);
+                next = Math.min(next, now() + (isRoundOver ? Math.max(asked, rest * (0.25 + Math.random() / 2)) : 0));
+            }
+            if (isSilent) {
+                end = last; // the request may be waiting there
+                silence = request.silence ?? Math.min(silence * 2, SILENCE_MS.most);
+            }
+            if (now() >= end)
+                throw this.#unavailable(failures);
+        }
+    }
+    #attempt(server, request) {
+        const { zone } = this.#settings;
+        const apiKey = this.#settings.apiKey();
+        const body = JSON.stringify(typeof request.body === "function" ? request.body() : request.body);
+        const headers = {
+            ...(apiKey && { authorization: `Bearer ${apiKey}` }),
+            ...(request.token && { "lock-token": request.token }),
+            ...(request.key && { "idempotency-key": request.key }),
+            ...(request.body && { "content-type": "application/json" }),
+        };
+        const { method, background = false } = request;
+        const path = (zone === undefined ? "/v1" : `/v1/zones/${encodeURIComponent(zone)}`) + request.path;
+        const closer = new AbortController();
+        const sent = now();
+        const outcome = server.exchange({ method, path, headers, body, signal: closer.signal, background }).then((incoming) => read(incoming, sent, request.takesTicket ?? false), (error) => error);
+        return { server, closer, outcome };
+    }
+    #unavailable(failures) {
+        const each = this.#servers.map((server) => {
+            const failure = failures.get(server);
+            // The error for a host with several addresses has only a code.
+            return `${server.origin}: ${failure?.message.trim() || failure?.code || "no answer"}`;
+        });
+        return new Unavailable(`no server served the request: ${each.join("; ")}`);
+    }
+}
+/** Removes and returns the first attempt that ends within `ms`. */
+async function firstOf(open, ms, { signal, background }) {
+    signal?.throwIfAborted();
+    let stop = () => { };
+    const over = new Promise((resolve) => (stop = () => resolve(undefined)));
+    const timer = setTimeout(stop, Math.max(ms, 0));
+    if (background)
+        timer.unref();
+    signal?.addEventListener("abort", stop);
+    const ended = await Promise.race([...open.map((attempt) => attempt.outcome.then(() => attempt)), over]);
+    clearTimeout(timer);
+    signal?.removeEventListener("abort", stop);
+    signal?.throwIfAborted();
+    if (!ended)
+        return undefined;
+    open.splice(open.indexOf(ended), 1);
+    return { server: ended.server, outcome: await ended.outcome };
+}
+function read({ status, headers, text }, sent, takesTicket) {
+    const type = headers["content-type"] ?? "";
+    if (status === 202 && !takesTicket)
+        return new Error("no majority has ended the wait");
+    try {
+        if (type.startsWith("application/problem+json"))
+            return refusal(JSON.parse(text));
+        if (type.startsWith("application/json") && status < 300)
+            return { body: JSON.parse(text), sent, index: String(headers["lock-index"]) };
+    }
+    catch {
+        // It is not from a server of Tenure, like an answer of another type.
+    }
+    return new Error(`status ${status}, and not an answer of Tenure`);
+}
+/** Whether another attempt would get the same answer. A key keeps its `quota` for a minute. */
+function isFinal(error) {
+    const problem = error instanceof TenureError ? error.problem : undefined;
+    return problem !== undefined && (problem.code === "quota" || (problem.status !== 429 && problem.status < 500));
+}

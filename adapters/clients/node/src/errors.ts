@@ -1,0 +1,53 @@
+import type { ProblemBody } from "./openapi.js";
+
+/** The servers' codes, and those that the client adds. */
+export type Code = ProblemBody["code"] | "lost" | "unavailable";
+
+/** A request failed. `problem` is the server's whole answer, if there is one. */
+export class TenureError extends Error {
+    override readonly name: string = "TenureError";
+    readonly code: Code;
+    readonly problem: ProblemBody | undefined;
+
+    constructor(code: Code, message: string, options?: { problem?: ProblemBody; cause?: unknown }) {
+        super(message, options);
+        this.code = code;
+        this.problem = options?.problem;
+    }
+}
+
+/** The lock is held, a limit has no room, or no item is ready: at once, or until the wait ended. */
+export class NotAcquired extends TenureError {
+    override readonly name = "NotAcquired";
+}
+
+/** The holder must not rely on its lock any more. */
+export class LockLost extends TenureError {
+    override readonly name = "LockLost";
+
+    constructor(message: string, options?: { cause?: unknown }) {
+        super("lost", message, options);
+    }
+}
+
+/** No server answered in time. The request may have been executed. */
+export class Unavailable extends TenureError {
+    override readonly name = "Unavailable";
+
+    constructor(message: string) {
+        super("unavailable", message);
+    }
+}
+
+/** The error for a server's refusal. */
+export function refusal(problem: ProblemBody): TenureError {
+    const isBusy = ["held", "limited", "wait-timeout", "no-item"].includes(problem.code);
+    const field = problem.field ? `${problem.field}: ` : "";
+    const message = `${field}${problem.detail} (${problem.code})`;
+    return new (isBusy ? NotAcquired : TenureError)(problem.code, message, { problem });
+}
+
+/** Whether `error` has one of these codes. */
+export function hasCode(error: unknown, ...codes: Code[]): boolean {
+    return error instanceof TenureError && codes.includes(error.code);
+}

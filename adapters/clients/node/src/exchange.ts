@@ -1,0 +1,70 @@
+import * as http from "node:http";
+import * as https from "node:https";
+import type { TLSSocket } from "node:tls";
+import { urlToHttpOptions } from "node:url";
+
+/** A server closes a connection after 60 s of silence. */
+const IDLE_MS = 50_000;
+
+/** The server's certificate is not from a trusted authority, or not for its host. */
+export class Untrusted extends Error {}
+
+export interface Outgoing {
+    method: string;
+    path: string;
+    headers: Record<string, string>;
+    body: string | undefined;
+    signal: AbortSignal;
+    /** The request keeps no process alive. */
+    background: boolean;
+}
+
+export interface Incoming {
+    status: number;
+    headers: http.IncomingHttpHeaders;
+    text: string;
+}
+
+/** The connections to one server. */
+export class Server {
+    readonly #url: URL;
+    readonly #agent: http.Agent;
+
+    constructor(url: URL, ca: string | undefined) {
+        const options = { keepAlive: true, timeout: IDLE_MS };
+        this.#url = url;
+        this.#agent = url.protocol === "https:" ? new https.Agent({ ...options, ca }) : new http.Agent(options);
+    }
+
+    get origin(): string {
+        return this.#url.origin;
+    }
+
+    /** Sends one request, and reads its whole answer. */
+    async exchange(outgoing: Outgoing): Promise<Incoming> {
+        const { method, headers, signal } = outgoing;
+        const path = this.#url.pathname.replace(/\/+$/, "") + outgoing.path;
+        const request = http.request({
+            ...urlToHttpOptions(this.#url),
+            agent: this.#agent,
+            method,
+            path,
+            headers,
+            signal,
+        });
+        if (outgoing.background) request.once("socket", (socket) => socket.unref());
+        try {
+            const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
+                request.on("response", resolve).on("error", reject).end(outgoing.body);
+            });
+            let text = "";
+            for await (const chunk of response.setEncoding("utf8")) text += chunk;
+            return { status: response.statusCode ?? 0, headers: response.headers, text };
+        } catch (error) {
+            const distrust = (request.socket as TLSSocket | null)?.authorizationError;
+            throw distrust
+                ? new Untrusted(`its certificate is not trusted (${distrust}): check ca or TENURE_CA`)
+                : error;
+        }
+    }
+}

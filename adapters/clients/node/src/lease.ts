@@ -1,0 +1,142 @@
+import { LockLost, hasCode } from "./errors.js";
+import type { GrantBody, RenewedBody } from "./openapi.js";
+import { now } from "./time.js";
+import { type Request, type Transport, lockPath } from "./transport.js";
+
+/** The cluster's clock may run fast by 0.05 %, and the client's slow by as much. */
+const TRUSTED = 0.999;
+/** The work gets a quarter of the ttl to stop, and at most this. */
+const STOP_MS = 4000;
+/** After a sixth of the ttl, and at most this, a renewal also goes to the next server. */
+const SILENCE_MS = 5000;
+/** Timers stand still while the machine is suspended, so none is longer. */
+const LOOK_MS = 1000;
+
+/** Renews one grant, and decides how long its holder may rely on it. */
+export class Lease {
+    readonly #transport: Transport;
+    readonly #grant: GrantBody;
+    readonly #ttl: number;
+    readonly #lost = new AbortController();
+    readonly #stopped = new AbortController();
+    /** When the client sent the request from which the lease counts. */
+    #sent: number;
+    #length: number;
+    #isRevoked = false;
+    #isRenewing = false;
+    #timer: NodeJS.Timeout | undefined;
+
+    /** `sent` is when the client first sent the claim. */
+    constructor(transport: Transport, grant: GrantBody, ttl: number, sent: number) {
+        this.#transport = transport;
+        this.#grant = grant;
+        this.#ttl = ttl;
+        this.#sent = sent;
+        this.#length = Math.min(ttl, grant.remaining_ms ?? ttl);
+    }
+
+    get grant(): GrantBody {
+        return this.#grant;
+    }
+
+    /** The client's patience, or the rest of the lease if that is shorter. */
+    get patience(): number {
+        return Math.min(this.#transport.patience, this.left);
+    }
+
+    get signal(): AbortSignal {
+        return this.#lost.signal;
+    }
+
+    get isRevoked(): boolean {
+        return this.#isRevoked;
+    }
+
+    /** The time until another client may get the lock. */
+    get left(): number {
+        return this.#sent + this.#length * TRUSTED - now();
+    }
+
+    get #untilLoss(): number {
+        return this.left - Math.min(this.#ttl / 4, STOP_MS);
+    }
+
+    get #untilRenewal(): number {
+        return this.#sent + this.#ttl / 3 - now();
+    }
+
+    /** Whether the holder may rely on the lease. It reads the clock, since a timer may be overdue. */
+    holds(): boolean {
+        if (!this.#stopped.signal.aborted && this.#untilLoss <= 0) {
+            this.lose(this.#isRevoked ? "an operator revoked it" : "it was not renewed in time");
+        }
+        return !this.#stopped.signal.aborted;
+    }
+
+    /** Begins to watch the lease. One that is old by the time of its grant is renewed first. */
+    async start(renews: boolean, signal: AbortSignal | undefined): Promise<void> {
+        if (this.#untilRenewal <= 0) await this.#renew({ signal });
+        this.#tick(renews);
+    }
+
+    /** Ends the renewals. */
+    stop(): void {
+        clearTimeout(this.#timer);
+        this.#stopped.abort();
+    }
+
+    lose(why: string, cause?: unknown): void {
+        this.stop();
+        this.#lost.abort(new LockLost(`the lock ${this.#grant.lock} is lost: ${why}`, cause ? { cause } : {}));
+    }
+
+    /** Sends a request with the grant's token. `verb` follows the lock's address. */
+    async send<Body>(verb: string, request: Omit<Request, "path" | "token">) {
+        return this.#transport.send<Body>({
+            ...request,
+            path: lockPath(this.#grant.lock) + verb,
+            token: this.#grant.token,
+        });
+    }
+
+    /** Takes a refusal that says that the grant has ended for a loss. Returns the error to throw. */
+    explain(error: unknown): unknown {
+        if (!hasCode(error, "not-held")) return error;
+        this.lose("the servers answered that it is not held", error);
+        return this.signal.reason;
+    }
+
+    async #renew(options: Pick<Request, "signal" | "patience">): Promise<void> {
+        const { body, sent } = await this.send<RenewedBody>("", {
+            method: "PATCH",
+            silence: Math.min(this.#ttl / 6, SILENCE_MS),
+            ...options,
+        });
+        this.#sent = sent;
+        this.#length = Math.min(body.ttl_ms, body.revoked_ms ?? Infinity);
+        this.#isRevoked ||= typeof body.revoked_ms === "number";
+    }
+
+    #tick(renews: boolean): void {
+        clearTimeout(this.#timer);
+        if (!this.holds()) return;
+        if (renews && !this.#isRenewing && this.#untilRenewal <= 0) void this.#renewInBackground();
+        const untilRenewal = renews && !this.#isRenewing ? this.#untilRenewal : Infinity;
+        this.#timer = setTimeout(
+            () => this.#tick(renews),
+            Math.max(1, Math.min(untilRenewal, this.#untilLoss, LOOK_MS)),
+        );
+        if (!renews) this.#timer.unref();
+    }
+
+    async #renewInBackground(): Promise<void> {
+        this.#isRenewing = true;
+        try {
+            await this.#renew({ signal: this.#stopped.signal, patience: Infinity });
+        } catch (error) {
+            if (this.holds()) this.lose(`its renewal failed: ${(error as Error).message}`, error);
+        }
+        this.#isRenewing = false;
+        this.#tick(true);
+    }
+}

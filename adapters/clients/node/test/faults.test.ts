@@ -1,0 +1,112 @@
+// Answers and clocks that real servers and machines give too rarely.
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { promisify } from "node:util";
+import { Client, LockLost } from "tenure";
+import { GRANT, mock, problem } from "./mock.js";
+
+/** Returns a function that suspends the machine: only its wall clock advances. */
+function suspender(t: TestContext): (ms: number) => void {
+    const wall = Date.now;
+    let slept = 0;
+    t.mock.method(Date, "now", () => wall() + slept);
+    return (ms) => (slept += ms);
+}
+
+test("a suspend counts, and the signal knows it before any timer", async (t) => {
+    const suspend = suspender(t);
+    const lock = await new Client({ urls: (await mock(t, () => GRANT)).urls }).lock("a", { ttl: "1h" });
+    suspend(3_500_000);
+    assert(lock.held);
+    suspend(93_000); // less 0.1 % for drift, and 4 s to stop
+    assert.throws(() => lock.signal.throwIfAborted(), LockLost);
+});
+
+test("a renewal counts from when it was sent", async (t) => {
+    const suspend = suspender(t);
+    const { urls } = await mock(t, ({ method }) => {
+        suspend(method === "POST" ? 3_600_000 : 600_000);
+        return [200, { ...GRANT[1], ttl_ms: 3_600_000 }];
+    });
+    const lock = await new Client({ urls, patience: "1d" }).lock("a", { ttl: "1h" });
+    assert(lock.held);
+    suspend(3_000_000);
+    assert(!lock.held);
+});
+
+test("a lost lock is released only after its block, and its item is not done", async (t) => {
+    const suspend = suspender(t);
+    const { urls, seen } = await mock(t, () => [200, { ...GRANT[1], item: { item: "1" } }]);
+    const client = new Client({ urls });
+    const requests = () => new Set(seen.map(({ response }) => response.req.url));
+    const work = client.withItem("q", { ttl: "1h" }, async ({ signal }) => {
+        suspend(3_600_000);
+        await once(signal, "abort");
+        await client.push("q", "x");
+        assert.equal(requests().size, 2);
+    });
+    await assert.rejects(work, (error) => error instanceof LockLost && error.cause === undefined);
+    assert(!requests().has("/v1/locks/a:done"));
+});
+
+test("a claim is repeated with its key, and after its grant has ended with a new one", async (t) => {
+    const answers = [
+        problem(429, "busy"),
+        problem(503, "no-quorum"),
+        [202, { ticket: "1" }],
+        problem(409, "over"),
+    ] as (typeof GRANT)[];
+    const { urls, seen } = await mock(t, ({ headers }, count) => {
+        const isFirstKey = headers["idempotency-key"] === seen[0]?.headers["idempotency-key"];
+        return isFirstKey ? answers[Math.min(count, answers.length) - 1] : GRANT;
+    });
+    await new Client({ urls }).withLock("a", () => {});
+    const [first, ...others] = seen.map(({ headers }) => headers["idempotency-key"]);
+    assert.deepEqual(others.slice(0, 3), [first, first, first]);
+});
+
+test("a quota is final", async (t) => {
+    const { urls } = await mock(t, () => problem(429, "quota"));
+    await assert.rejects(new Client({ urls }).lock("a"), { code: "quota" });
+});
+
+test("the time of a wait uses up no patience", async (t) => {
+    const suspend = suspender(t);
+    const { urls } = await mock(t, ({ response }, count) => {
+        if (count > 2) return GRANT;
+        if (count === 1) return;
+        suspend(600_000);
+        response.destroy();
+    });
+    assert.equal(await new Client({ urls }).withLock("a", { ttl: "1h" }, (lock) => lock.fence), 7);
+});
+
+test("a new API key in the file is used at once, and the last one while there is none", async (t) => {
+    const folder = mkdtempSync(join(tmpdir(), "tenure-"));
+    t.after(() => rmSync(folder, { recursive: true }));
+    const file = join(folder, "key");
+    const { urls } = await mock(t, ({ headers }) => [200, { item: headers.authorization }]);
+    writeFileSync(file, "tnr_a_1");
+    const client = new Client({ urls, apiKey: `@${file}` });
+    for (const text of ["\uFEFFtnr_b_1\r\n", ""]) {
+        writeFileSync(file, text);
+        assert.equal(await client.push("q", "x"), "Bearer tnr_b_1");
+    }
+});
+
+test("neither a lock without renewals nor the withdrawal of a claim keeps a program alive", async (t) => {
+    const { urls } = await mock(t, ({ body }) => (body["mode"] ? GRANT : undefined));
+    const program = `
+    const client = new (await import("${import.meta.resolve("tenure")}")).Client({ urls: "${urls}" });
+    await client.lock("a", { shared: true, ttl: "1h", renew: false });
+    await client.lock("b", { signal: AbortSignal.timeout(100) }).catch((error) => console.log(error.name));`;
+    const ran = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", program], {
+        timeout: 30_000,
+    });
+    assert.equal(ran.stdout, "TimeoutError\n");
+});

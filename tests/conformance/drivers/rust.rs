@@ -1,0 +1,320 @@
+//! Drives `tenure-client` for the conformance suite, by the protocol of `../README.md`.
+
+use rustix::time::{ClockId, clock_gettime};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tenure_client::{
+    Client, Error, Failed, Group, Guard, ItemGuard, Key, Leader, Leadership, Options, codes,
+};
+use tenure_rt::net::{Dialer, OnLoopback};
+use tenure_rt::sync::{mpsc, oneshot};
+use tenure_rt::tls::Connector;
+use tenure_rt::{belief, clock, lock, select, spawn};
+
+/// The length of a step of the work under a lock.
+const STEP: Duration = Duration::from_millis(20);
+
+/// A line of the input. Each operation reads some of the fields.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Request {
+    id: u64,
+    op: String,
+    client: u64,
+    handle: u64,
+    request: u64,
+    endpoints: Vec<String>,
+    patience_ms: u64,
+    api_key: Option<String>,
+    ca: Option<String>,
+    zone: Option<String>,
+    name: String,
+    limits: Option<String>,
+    ttl_ms: u64,
+    wait_ms: u64,
+    block_ms: u64,
+    shared: bool,
+    permits: Option<u32>,
+    capacity: Option<u32>,
+    renew: Option<bool>,
+    queue: String,
+    channel: Option<String>,
+    data: String,
+    value: String,
+    group: String,
+    max: Option<u32>,
+}
+
+/// What a claim got.
+enum Held {
+    Lock(Guard),
+    Item(ItemGuard),
+    Lead(Leadership),
+}
+
+impl Held {
+    fn guard(&mut self) -> &mut Guard {
+        match self {
+            Self::Lock(guard) => guard,
+            Self::Item(taken) => taken,
+            Self::Lead(leadership) => leadership.guard_mut(),
+        }
+    }
+
+    fn is_held(&mut self) -> bool {
+        let until = self.guard().until();
+        until.is_none_or(|until| belief::now() < until)
+    }
+
+    fn describe(&mut self) -> Value {
+        let mut fields = json!({ "fence": self.guard().fence().to_string() });
+        if let Self::Item(taken) = self {
+            let item = taken.item();
+            fields["item"] = item.id.to_string().into();
+            fields["data"] = String::from_utf8_lossy(&item.data).into();
+            fields["attempt"] = item.attempts.into();
+        }
+        fields
+    }
+
+    async fn end(self, op: &str) -> Result<(), Error> {
+        match (self, op) {
+            (Self::Item(taken), "done") => taken.done().await,
+            (Self::Item(taken), "fail") => taken.fail().await.map(drop),
+            (Self::Item(taken), _) => taken.release().await.map(drop),
+            (Self::Lock(guard), _) => guard.release().await.map(drop),
+            (Self::Lead(leadership), _) => leadership.resign().await.map(drop),
+        }
+    }
+}
+
+/// The clients, the claims that wait, and the tasks that have a handle, each by the `id` of its
+/// request.
+#[derive(Default)]
+struct Driver {
+    clients: BTreeMap<u64, Client>,
+    cancels: BTreeMap<u64, oneshot::Sender<()>>,
+    handles: Arc<Mutex<BTreeMap<u64, mpsc::Sender<Request>>>>,
+}
+
+impl Driver {
+    fn begin(&mut self, request: Request) {
+        let id = request.id;
+        match request.op.as_str() {
+            "connect" => {
+                let client = connect(request).map(|client| self.clients.insert(id, client));
+                answer(id, client.map(|_| json!({})));
+            }
+            "cancel" => {
+                self.cancels.remove(&request.request);
+                answer(id, Ok(json!({})));
+            }
+            "lock" | "take" | "campaign" => self.begin_claim(request),
+            "check" | "proclaim" | "release" | "done" | "fail" | "resign" => {
+                let task = lock(&self.handles).get(&request.handle).cloned();
+                if task.is_none_or(|task| task.try_send(request).is_err()) {
+                    println!("{}", json!({ "id": id, "error": "no-such-handle" }));
+                }
+            }
+            _ => {
+                let client = self.clients[&request.client].clone();
+                spawn(async move { answer(id, call(client, request).await) });
+            }
+        }
+    }
+
+    fn begin_claim(&mut self, request: Request) {
+        let id = request.id;
+        let client = self.clients[&request.client].clone();
+        let handles = Arc::clone(&self.handles);
+        let (cancel, cancelled) = oneshot::channel();
+        self.cancels.insert(id, cancel);
+        spawn(async move {
+            let claimed = select! { biased;
+                _ = cancelled => return println!("{}", json!({ "id": id, "error": "cancelled" })),
+                claimed = claim(&client, request) => claimed,
+            };
+            match claimed {
+                Ok(mut held) => {
+                    let (task, requests) = mpsc::channel(64);
+                    lock(&handles).insert(id, task);
+                    answer(id, Ok(held.describe()));
+                    work(id, held, requests).await;
+                }
+                Err(error) => answer(id, Err(error)),
+            }
+        });
+    }
+}
+
+fn connect(request: Request) -> Result<Client, Error> {
+    let patience = Duration::from_millis(request.patience_ms);
+    let mut options = Options::new(request.endpoints).patience(patience);
+    let api_key = request.api_key.unwrap_or_default();
+    // The last part of an API key names the cluster's authority.
+    let authority = api_key.rsplit('_').next().and_then(|id| id.parse().ok());
+    if let Some(authority) = authority.filter(|_| request.ca.is_some()) {
+        let connector = Connector::new(authority, None);
+        options = options.dialer(Dialer::with(connector, OnLoopback::Tls));
+    }
+    let zone = request.zone.unwrap_or_default();
+    Client::connect(options.api_key(api_key).zone(zone))
+}
+
+async fn claim(client: &Client, request: Request) -> Result<Held, Error> {
+    let ttl = Duration::from_millis(request.ttl_ms);
+    let wait = Duration::from_millis(request.wait_ms);
+    if request.op == "campaign" {
+        let election = client.election(&request.name)?;
+        return election.campaign(request.value).await.map(Held::Lead);
+    }
+    if request.op == "take" {
+        let take = client.take(&request.queue).ttl(ttl).wait(wait);
+        return take.acquire().await.map(Held::Item);
+    }
+    let permits = request.permits.unwrap_or(1);
+    let pairs = request.limits.as_deref().map(Key::from_pair_list);
+    let mut claim = match pairs.transpose()? {
+        Some(pairs) if request.name.is_empty() => client.limits(&pairs, permits),
+        Some(pairs) => client.lock(&request.name).limits(&pairs, permits),
+        None => client.lock(&request.name),
+    };
+    if request.shared {
+        claim = claim.shared();
+    }
+    if let Some(capacity) = request.capacity {
+        claim = claim.permits(permits, capacity);
+    }
+    claim = match request.renew {
+        Some(false) => claim.expires(ttl),
+        _ => claim.ttl(ttl),
+    };
+    claim.wait(wait).acquire().await.map(Held::Lock)
+}
+
+/// Works in steps until the client tells of a loss, and serves the requests for the handle.
+async fn work(handle: u64, mut held: Held, mut requests: mpsc::Receiver<Request>) {
+    let (mut untold, mut trusted, mut is_told) = (0.0, 0.0, false);
+    loop {
+        let at = monotonic();
+        // The first poll of `lost` decides whether this step is still untold.
+        let is_lost = select! { biased;
+            _ = held.guard().lost(), if !is_told => true,
+            () = async {} => false,
+        };
+        if is_lost {
+            is_told = true;
+            let event = json!({
+                "event": "lost", "handle": handle, "untold": untold, "trusted": trusted,
+            });
+            println!("{event}");
+        }
+        untold = at;
+        if held.is_held() {
+            trusted = at;
+        }
+        let Some(request) = clock::timeout(STEP, requests.recv()).await.flatten() else {
+            continue;
+        };
+        let result = match (request.op.as_str(), &held) {
+            ("check", _) => {
+                std::thread::sleep(Duration::from_millis(request.block_ms));
+                let at = monotonic();
+                Ok(json!({ "at": at, "held": held.is_held() }))
+            }
+            ("proclaim", Held::Lead(leadership)) => {
+                leadership.proclaim(request.value).await.map(|_| json!({}))
+            }
+            (op, _) => return answer(request.id, held.end(op).await.map(|()| json!({}))),
+        };
+        answer(request.id, result);
+    }
+}
+
+/// The operations that neither get nor need a handle.
+async fn call(client: Client, request: Request) -> Result<Value, Error> {
+    let name = &request.name;
+    match request.op.as_str() {
+        "push" => {
+            let mut push = client.push(&request.queue, request.data);
+            if let Some(pairs) = &request.channel {
+                push = push.channel(Key::from_pair_list(pairs)?);
+            }
+            return Ok(json!({ "item": push.send().await?.item.to_string() }));
+        }
+        "leader" => {
+            let leader = client.election(name)?.leader().await?;
+            return Ok(json!({ "leader": leader.as_ref().map(describe) }));
+        }
+        "set_limit" => {
+            let group = Group::from_text(&request.group)?;
+            client.set_limit(name, group, request.max).await?;
+        }
+        "remove_limit" => {
+            client.remove_limit(name).await?;
+        }
+        "observe" => {
+            let mut observing = client.election(name)?.observe().await?;
+            spawn(async move {
+                while let Ok(leader) = observing.next().await {
+                    let leader = leader.as_ref().map(describe);
+                    let event = json!({"event": "leader", "handle": request.id, "leader": leader});
+                    println!("{event}");
+                }
+            });
+        }
+        _ => return Err(Error::Options("the driver has no such operation")),
+    }
+    Ok(json!({}))
+}
+
+fn describe(leader: &Leader) -> Value {
+    let value = leader.value.as_deref().map(String::from_utf8_lossy);
+    json!({ "fence": leader.fence.to_string(), "value": value })
+}
+
+fn answer(id: u64, result: Result<Value, Error>) {
+    let line = match result {
+        Ok(fields) => json!({ "id": id, "ok": fields }),
+        Err(error) => json!({ "id": id, "error": code(&error), "detail": error.to_string() }),
+    };
+    println!("{line}");
+}
+
+fn code(error: &Error) -> &'static str {
+    let refusal = error.rejection().and_then(|no| codes::by_number(no.code));
+    match (error, refusal) {
+        _ if error.is_no_service() => "unavailable",
+        _ if error.is(codes::NOT_HELD) => "lost",
+        (Error::Failed(Failed::TooLate), _) => "lost",
+        (_, Some(code)) => code.name,
+        (_, None) => "invalid",
+    }
+}
+
+/// The seconds of `CLOCK_MONOTONIC`, which all processes of the suite share.
+fn monotonic() -> f64 {
+    let time = Duration::try_from(clock_gettime(ClockId::Monotonic));
+    time.expect("the clock is not negative").as_secs_f64()
+}
+
+fn main() -> std::io::Result<()> {
+    let (lines, mut requests) = mpsc::channel(64);
+    std::thread::spawn(move || {
+        for line in std::io::stdin().lines().map_while(Result::ok) {
+            let request = serde_json::from_str(&line).expect("the line is a request");
+            if lines.blocking_send(request).is_err() {
+                return;
+            }
+        }
+    });
+    tenure_rt::block_on(async {
+        let mut driver = Driver::default();
+        while let Some(request) = requests.recv().await {
+            driver.begin(request);
+        }
+    })
+}
