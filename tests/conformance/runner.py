@@ -20,8 +20,11 @@ from scene import Clusters, Driver, Scene
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
-PACKAGE = ROOT / "adapters/clients/python"
-CASE_SECONDS = 60
+PYTHON = ROOT / "adapters/clients/python"
+NODE = ROOT / "adapters/clients/node"
+# These only end a test that hangs. The first is below the ttl `LONG` of the cases.
+CASE_SECONDS = 110
+CHECK_SECONDS = 300
 CASES_AT_ONCE = 8
 
 
@@ -33,12 +36,14 @@ class Run:
         self.passed = self.failed = 0
         self._only = os.environ.get("ONLY", "")
 
-    async def test(self, name: str, body: Callable[[], Awaitable[None]]) -> None:
+    async def test(
+        self, name: str, body: Callable[[], Awaitable[object]], limit: int = CHECK_SECONDS
+    ) -> None:
         if not re.search(self._only, name):
             return
         began = time.monotonic()
         try:
-            async with asyncio.timeout(CASE_SECONDS):
+            async with asyncio.timeout(limit):
                 await body()
         except Exception:
             self.failed += 1
@@ -67,16 +72,16 @@ class Run:
 
         async def work() -> None:
             for case in waiting:
-                await self.test(f"{name}::{case.__name__}", partial(play, case))
+                await self.test(f"{name}::{case.__name__}", partial(play, case), CASE_SECONDS)
 
         try:
             await asyncio.gather(*(work() for _ in range(CASES_AT_ONCE)))
         finally:
             await driver.stop()
 
-    async def output(self, *command: str | Path, input: str = "", cluster: Cluster) -> str:
-        """Runs a program, which must succeed, with the addresses of a cluster."""
-        pipe, place = asyncio.subprocess.PIPE, {"TENURE_URLS": ",".join(cluster.urls)}
+    async def output(self, *command: str | Path, input: str = "") -> str:
+        """Runs a program, which must succeed, with the address of the calm server."""
+        pipe, place = asyncio.subprocess.PIPE, {"TENURE_URLS": self.clusters.calm.urls[0]}
         process = await asyncio.create_subprocess_exec(
             *command, stdin=pipe, stdout=pipe, stderr=pipe, env=ENVIRONMENT | place
         )
@@ -88,19 +93,10 @@ class Run:
         assert process.returncode == 0, said.decode() + errors.decode()
         return said.decode()
 
-    async def python_types(self) -> None:
-        calm = self.clusters.calm
-        document = json.dumps(await calm.ask("GET /openapi.json"))
-        types = await self.output(
-            sys.executable, PACKAGE / "generate.py", input=document, cluster=calm
-        )
-        is_fresh = types == (PACKAGE / "src/tenure/_schema.py").read_text()
-        assert is_fresh, f"_schema.py is stale: see {PACKAGE}/generate.py"
-
-    async def python_tests(self) -> None:
-        await self.output(
-            sys.executable, PACKAGE / "tests/test_client.py", cluster=self.clusters.calm
-        )
+    async def is_generated(self, file: Path, *generator: str | Path) -> None:
+        document = json.dumps(await self.clusters.calm.ask("GET /openapi.json"))
+        is_fresh = await self.output(*generator, input=document) == file.read_text()
+        assert is_fresh, f"{file} is not what {Path(generator[-1]).name} makes of /openapi.json"
 
     async def examples(self, language: str) -> None:
         """Runs each example of the manual. Its comments `prints: TEXT` tell what it prints."""
@@ -113,17 +109,28 @@ class Run:
             program, file = "node", self.room / "node/example.mjs"
         for block in blocks:
             file.write_text(block)
-            said = await self.output(program, file, cluster=self.clusters.calm)
+            said = await self.output(program, file)
             for text in re.findall("prints: (.*)", block):
                 assert re.search(re.escape(text).replace("…", ".+"), said), f"{block}\n{said}"
 
-    async def others(self, drivers: list[str]) -> None:
-        if any(driver.startswith("python") for driver in drivers):
-            await self.test("python::types_are_fresh", self.python_types)
-            await self.test("python::own_tests", self.python_tests)
-            await self.test("python::examples", partial(self.examples, "python"))
-        if "node" in drivers:
-            await self.test("node::examples", partial(self.examples, "js"))
+    async def python_checks(self) -> None:
+        types, generator = PYTHON / "src/tenure/_schema.py", PYTHON / "generate.py"
+        await self.test(
+            "python::types", lambda: self.is_generated(types, sys.executable, generator)
+        )
+        await self.test(
+            "python::own_tests",
+            lambda: self.output(sys.executable, PYTHON / "tests/test_client.py"),
+        )
+        await self.test("python::examples", lambda: self.examples("python"))
+
+    async def node_checks(self) -> None:
+        types, generator = NODE / "src/openapi.ts", self.room / "node/tools/scripts/types.mjs"
+        tests = sorted((self.room / "node/tools/test").glob("*.test.js"))
+        assert tests
+        await self.test("node::types", lambda: self.is_generated(types, "node", generator))
+        await self.test("node::own_tests", lambda: self.output("node", "--test", *tests))
+        await self.test("node::examples", lambda: self.examples("js"))
 
 
 async def main(room: Path, drivers: list[str], data: Path) -> bool:
@@ -140,7 +147,9 @@ async def main(room: Path, drivers: list[str], data: Path) -> bool:
     try:
         async with asyncio.timeout(CASE_SECONDS):
             await asyncio.gather(*(cluster.start() for cluster in vars(clusters).values()))
-        await asyncio.gather(run.others(drivers), *map(run.cases, drivers))
+        checks = [run.node_checks()] if "node" in drivers else []
+        checks += [run.python_checks()] if any("python" in name for name in drivers) else []
+        await asyncio.gather(*checks, *map(run.cases, drivers))
     finally:
         for name, cluster in vars(clusters).items():
             cluster.stop()
