@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 @dataclass(eq=False)
 class _Connection:
     server: int
-    task: object  # the event loop alone would not keep it alive
+    task: asyncio.Task[None]
     ends: list[asyncio.StreamWriter] = field(default_factory=list)
     is_marked: bool = False
 
@@ -33,7 +33,9 @@ class Network:
 
     async def _listen(self, server: int, port: int) -> str:
         async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-            connection = _Connection(server, asyncio.current_task(), [writer])
+            task = asyncio.current_task()
+            assert task
+            connection = _Connection(server, task, [writer])
             self._connections.add(connection)
             with contextlib.suppress(OSError, asyncio.CancelledError):
                 answers, requests = await asyncio.open_connection("127.0.0.1", port)
@@ -84,7 +86,7 @@ class Network:
         """Closes all connections, and drops what they have not delivered."""
         for connection in list(self._connections):
             self._cut(connection)
-        self._wake()
+            connection.task.cancel()
 
     def silence(self, *servers: int) -> None:
         """Delivers nothing to or from these servers, not even the end of a connection."""
