@@ -149,6 +149,11 @@ class Threads(unittest.TestCase):
             self.client.remove_limit(f"{self.name}/web")
         self.assertRaises(tenure.NotAcquired, self.client.limits(pairs, wait=0).acquire)
 
+    def test_the_native_port_is_named_as_the_mistake(self) -> None:
+        host, _, port = URL.rpartition(":")
+        client = tenure.Client(f"{host}:{int(port) + 1}", patience=3)
+        self.assertRaisesRegex(tenure.Unavailable, "native port", client.leader, self.name)
+
     def test_dots_are_names(self) -> None:
         with self.client.lock("..") as lock:
             self.assertEqual(lock.name, "..")

@@ -206,6 +206,8 @@ class Servers:
         except aiohttp.ClientConnectorCertificateError as error:
             why = f"{error.certificate_error}; `ca` or TENURE_CA names the cluster's ca.crt"
             return _Undecided(why, is_untrusted=True)
+        except aiohttp.ClientResponseError:
+            return _Undecided("its answer is not HTTP: is this the native port?")
         except (aiohttp.ClientError, OSError) as error:
             return _Undecided(str(error) or type(error).__name__)
         return _read(request, response, content, sent)
