@@ -102,6 +102,18 @@ class Run:
             sys.executable, PACKAGE / "tests/test_client.py", cluster=self.clusters.calm
         )
 
+    async def node_types(self) -> None:
+        calm, tools = self.clusters.calm, self.room / "node/tools"
+        document = json.dumps(await calm.ask("GET /openapi.json"))
+        types = await self.output("node", tools / "scripts/types.mjs", input=document, cluster=calm)
+        is_fresh = types == (tools / "src/openapi.ts").read_text()
+        assert is_fresh, "src/openapi.ts is stale: see adapters/clients/node/README.md"
+
+    async def node_tests(self) -> None:
+        tests = sorted(self.room.glob("node/tools/test/*.test.js"))
+        assert tests
+        await self.output("node", "--test", *tests, cluster=self.clusters.calm)
+
     async def examples(self, language: str) -> None:
         """Runs each example of the manual. Its comments `prints: TEXT` tell what it prints."""
         blocks = re.findall(
@@ -123,6 +135,8 @@ class Run:
             await self.test("python::own_tests", self.python_tests)
             await self.test("python::examples", partial(self.examples, "python"))
         if "node" in drivers:
+            await self.test("node::types_are_fresh", self.node_types)
+            await self.test("node::own_tests", self.node_tests)
             await self.test("node::examples", partial(self.examples, "js"))
 
 
