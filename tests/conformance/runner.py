@@ -129,7 +129,8 @@ class Run:
         tests = sorted((self.room / "node/tools/test").glob("*.test.js"))
         assert tests
         await self.test("node::types", lambda: self.is_generated(types, "node", generator))
-        await self.test("node::own_tests", lambda: self.output("node", "--test", *tests))
+        own = ["node", "--test", "--test-force-exit"]  # a failed test may still hold a lock
+        await self.test("node::own_tests", lambda: self.output(*own, *tests))
         await self.test("node::examples", lambda: self.examples("js"))
 
 

@@ -12,7 +12,7 @@ use tenure_client::{
 use tenure_rt::net::{Dialer, OnLoopback};
 use tenure_rt::sync::{mpsc, oneshot};
 use tenure_rt::tls::Connector;
-use tenure_rt::{belief, clock, lock, select, spawn};
+use tenure_rt::{belief, clock, lock, select, spawn, yield_now};
 
 /// The length of a step of the work under a lock.
 const STEP: Duration = Duration::from_millis(20);
@@ -200,7 +200,8 @@ async fn work(handle: u64, mut held: Held, mut requests: mpsc::Receiver<Request>
     let (mut untold, mut trusted, mut is_told) = (0.0, 0.0, false);
     loop {
         let at = monotonic();
-        // The first poll of `lost` decides whether this step is still untold.
+        // After a pause of the process, the timer of the client's task is as overdue as this one.
+        yield_now().await;
         let is_lost = select! { biased;
             _ = held.guard().lost(), if !is_told => true,
             () = async {} => false,

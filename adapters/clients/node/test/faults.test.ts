@@ -27,16 +27,33 @@ test("a suspend counts, and the signal knows it before any timer", async (t) => 
     assert.throws(() => lock.signal.throwIfAborted(), LockLost);
 });
 
-test("a renewal counts from when it was sent", async (t) => {
+/** A lock of one hour, which is granted after an hour. Its renewal takes ten minutes. */
+async function lateLock(t: TestContext, renewal: object) {
     const suspend = suspender(t);
-    const { urls } = await mock(t, ({ method }) => {
-        suspend(method === "POST" ? 3_600_000 : 600_000);
-        return [200, { ...GRANT[1], ttl_ms: 3_600_000 }];
+    const { urls, seen } = await mock(t, ({ method }, count) => {
+        if (count === 1) suspend(3_600_000);
+        if (method !== "PATCH") return GRANT;
+        if (seen.filter((request) => request.method === "PATCH").length > 1) return;
+        suspend(600_000);
+        return [200, { ttl_ms: 3_600_000, ...renewal }];
     });
     const lock = await new Client({ urls, patience: "1d" }).lock("a", { ttl: "1h" });
-    assert(lock.held);
+    return { lock, seen, suspend };
+}
+
+test("a late grant is renewed first, and a renewal counts from when it was sent", async (t) => {
+    const { lock, seen, suspend } = await lateLock(t, {});
+    assert(lock.held && !lock.revoked);
+    assert.deepEqual([...new Set(seen.map(({ method }) => method))], ["POST", "PATCH"]);
     suspend(3_000_000);
     assert(!lock.held);
+});
+
+test("a revoked lock lasts only as long as the operator allows", async (t) => {
+    const { lock, suspend } = await lateLock(t, { revoked_ms: 900_000 });
+    assert(lock.held && lock.revoked);
+    suspend(300_000);
+    assert.throws(() => lock.check(), /revoked/);
 });
 
 test("a lost lock is released only after its block, and its item is not done", async (t) => {
@@ -46,7 +63,7 @@ test("a lost lock is released only after its block, and its item is not done", a
     const requests = () => new Set(seen.map(({ response }) => response.req.url));
     const work = client.withItem("q", { ttl: "1h" }, async ({ signal }) => {
         suspend(3_600_000);
-        await once(signal, "abort");
+        await once(signal, "abort", { signal: AbortSignal.timeout(20_000) });
         await client.push("q", "x");
         assert.equal(requests().size, 2);
     });
