@@ -1,0 +1,170 @@
+"""Runs the cases with each driver, and the other checks of the clients. `run` prepares it."""
+
+import asyncio
+import json
+import os
+import re
+import resource
+import signal
+import sys
+import tempfile
+import time
+import traceback
+from collections.abc import Awaitable, Callable
+from functools import partial
+from pathlib import Path
+
+from cases import CASES, Case
+from cluster import ENVIRONMENT, Cluster
+from scene import Clusters, Driver, Scene
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parent.parent
+PYTHON = ROOT / "adapters/clients/python"
+NODE = ROOT / "adapters/clients/node"
+# These only end a test that hangs. The first is below the ttl `LONG` of the cases.
+CASE_SECONDS = 110
+CHECK_SECONDS = 300
+CASES_AT_ONCE = 8
+
+
+class Run:
+    """The results so far."""
+
+    def __init__(self, room: Path, clusters: Clusters) -> None:
+        self.room, self.clusters = room, clusters
+        self.passed = self.failed = 0
+        self._only = os.environ.get("ONLY", "")
+
+    async def test(
+        self, name: str, body: Callable[[], Awaitable[object]], limit: int = CHECK_SECONDS
+    ) -> None:
+        if not re.search(self._only, name):
+            return
+        began = time.monotonic()
+        try:
+            async with asyncio.timeout(limit):
+                await body()
+        except Exception:
+            self.failed += 1
+            print(f"test {name} ... FAILED\n{traceback.format_exc()}", flush=True)
+        else:
+            self.passed += 1
+            print(f"test {name} ... ok ({time.monotonic() - began:.1f} s)", flush=True)
+
+    def command(self, driver: str) -> list[str]:
+        if driver == "node":
+            return ["node", str(self.room / "node/driver.mjs")]
+        if driver == "rust":
+            return [os.environ["TENURE_RUST_DRIVER"]]
+        return [sys.executable, str(HERE / "drivers/python.py"), driver.removeprefix("python-")]
+
+    async def cases(self, name: str) -> None:
+        driver = await Driver.start(self.command(name))
+        waiting = iter(CASES)
+
+        async def play(case: Case) -> None:
+            scene = Scene(self.clusters, self.command(name), driver)
+            try:
+                await case(scene)
+            finally:
+                await scene.close()
+
+        async def work() -> None:
+            for case in waiting:
+                await self.test(f"{name}::{case.__name__}", partial(play, case), CASE_SECONDS)
+
+        try:
+            await asyncio.gather(*(work() for _ in range(CASES_AT_ONCE)))
+        finally:
+            await driver.stop()
+
+    async def output(self, *command: str | Path, input: str = "") -> str:
+        """Runs a program, which must succeed, with the address of the calm server."""
+        pipe, place = asyncio.subprocess.PIPE, {"TENURE_URLS": self.clusters.calm.urls[0]}
+        process = await asyncio.create_subprocess_exec(
+            *command, stdin=pipe, stdout=pipe, stderr=pipe, env=ENVIRONMENT | place
+        )
+        try:
+            said, errors = await process.communicate(input.encode())
+        finally:
+            if process.returncode is None:
+                process.kill()
+        assert process.returncode == 0, said.decode() + errors.decode()
+        return said.decode()
+
+    async def is_generated(self, file: Path, *generator: str | Path) -> None:
+        document = json.dumps(await self.clusters.calm.ask("GET /openapi.json"))
+        is_fresh = await self.output(*generator, input=document) == file.read_text()
+        assert is_fresh, f"{file} is not what {Path(generator[-1]).name} makes of /openapi.json"
+
+    async def examples(self, language: str) -> None:
+        """Runs each example of the manual. Its comments `prints: TEXT` tell what it prints."""
+        blocks = re.findall(
+            f"```{language}\n(.*?)```", (ROOT / "docs/CLIENTS.md").read_text(), re.S
+        )
+        assert blocks
+        program, file = sys.executable, self.room / "example.py"
+        if language == "js":
+            program, file = "node", self.room / "node/example.mjs"
+        for block in blocks:
+            file.write_text(block)
+            said = await self.output(program, file)
+            for text in re.findall("prints: (.*)", block):
+                assert re.search(re.escape(text).replace("…", ".+"), said), f"{block}\n{said}"
+
+    async def python_checks(self) -> None:
+        types, generator = PYTHON / "src/tenure/_schema.py", PYTHON / "generate.py"
+        await self.test(
+            "python::types", lambda: self.is_generated(types, sys.executable, generator)
+        )
+        await self.test(
+            "python::own_tests",
+            lambda: self.output(sys.executable, PYTHON / "tests/test_client.py"),
+        )
+        await self.test("python::examples", lambda: self.examples("python"))
+
+    async def node_checks(self) -> None:
+        types, generator = NODE / "src/openapi.ts", self.room / "node/tools/scripts/types.mjs"
+        tests = sorted((self.room / "node/tools/test").glob("*.test.js"))
+        assert tests
+        await self.test("node::types", lambda: self.is_generated(types, "node", generator))
+        own = ["node", "--test", "--test-force-exit"]  # a failed test may still hold a lock
+        await self.test("node::own_tests", lambda: self.output(*own, *tests))
+        await self.test("node::examples", lambda: self.examples("js"))
+
+
+async def main(room: Path, drivers: list[str], data: Path) -> bool:
+    task = asyncio.current_task()
+    assert task
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, task.cancel)
+    clusters = Clusters(
+        plain=Cluster(data / "plain", 3),
+        secure=Cluster(data / "secure", 3, tls=True),
+        calm=Cluster(data / "calm", 1),
+        foreign=Cluster(data / "foreign", 1, tls=True),
+    )
+    run = Run(room, clusters)
+    try:
+        async with asyncio.timeout(CASE_SECONDS):
+            await asyncio.gather(*(cluster.start() for cluster in vars(clusters).values()))
+        checks = [run.node_checks()] if "node" in drivers else []
+        checks += [run.python_checks()] if any("python" in name for name in drivers) else []
+        await asyncio.gather(*checks, *map(run.cases, drivers))
+    finally:
+        for name, cluster in vars(clusters).items():
+            cluster.stop()
+            for log in (data / name).glob("*.log"):
+                (room / f"{name}-{log.name}").write_bytes(log.read_bytes())
+    is_ok = run.passed > 0 and not run.failed
+    print(f"\n{clusters.plain.kills + clusters.secure.kills} leaders killed; logs in {room}")
+    print(f"test result: {'ok' if is_ok else 'FAILED'}. {run.passed} passed; {run.failed} failed")
+    return is_ok
+
+
+if __name__ == "__main__":
+    files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
+    # In memory, since a busy disk can stall a server for longer than the ttls of the cases.
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
+        sys.exit(not asyncio.run(main(Path(sys.argv[1]), sys.argv[2:], Path(folder))))
