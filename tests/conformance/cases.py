@@ -19,7 +19,7 @@ CASES: list[Case] = []
 # A ttl that a case lets end.
 SHORT = 3000
 # A ttl that must last through the kills, by renewals.
-RENEWED = 6000
+RENEWED = 9000
 
 
 def case(function: Case) -> Case:
@@ -43,7 +43,7 @@ async def renewals_keep_a_lock_through_kills_and_cuts(s: Scene) -> None:
     lock = await (await s.client()).lock(s.name, RENEWED)
     rival = asyncio.create_task(s.rival())
     for _ in range(3):
-        await asyncio.gather(s.storm(), asyncio.sleep(RENEWED / 2000))
+        await asyncio.gather(s.storm(), asyncio.sleep(RENEWED / 2500))
     assert await lock.is_held() and not rival.done()
     await lock.then("release")
     await rival
@@ -52,9 +52,9 @@ async def renewals_keep_a_lock_through_kills_and_cuts(s: Scene) -> None:
 @case
 async def renewals_go_around_a_silent_server(s: Scene) -> None:
     client = await s.client()
-    lock = await client.lock(s.name, 2 * RENEWED)
+    lock = await client.lock(s.name, RENEWED)
     client.network.silence(client.network.last_used)
-    await s.sees(lambda view: not view["holders"] or view["holders"][0]["held_ms"] > 2 * RENEWED)
+    await s.sees(lambda view: not view["holders"] or view["holders"][0]["held_ms"] > RENEWED)
     assert await lock.is_held()
     await lock.then("release")
 
@@ -129,7 +129,7 @@ async def a_blocked_program_knows_at_its_first_check(s: Scene) -> None:
 
 @case
 async def the_holder_of_a_revoked_lock_stops_first(s: Scene) -> None:
-    lock = await (await s.client()).lock(s.name, RENEWED)
+    lock = await (await s.client()).lock(s.name, 2 * SHORT)
     await s.cluster.ask(f"POST /v1/locks/{s.name}:revoke", fence=lock.fence, after="1s", reason="x")
     await stops_first(lock, s.rival())
 
@@ -171,6 +171,7 @@ async def contenders_take_turns(s: Scene) -> None:
         for turn in itertools.count():
             lock = await client.lock(s.name, wait_ms=LONG)
             began = time.monotonic()
+            await asyncio.sleep(0.1)  # the work
             assert await lock.is_held()
             turns.append((lock.fence, began, time.monotonic()))
             await lock.then("release")
@@ -241,7 +242,7 @@ async def names_arrive_as_they_are(s: Scene) -> None:
 
 @case
 async def a_zone_has_its_own_locks(s: Scene) -> None:
-    await s.cluster.ask(f"PUT /v1/zones/{s.name}", locks=10)
+    await s.cluster.configure(f"PUT /v1/zones/{s.name}", locks=10)
     await s.storm()
     await s.rival()
     lock = await (await s.client(zone=s.name)).lock(s.name)
@@ -427,7 +428,7 @@ async def an_election_has_one_leader_that_others_observe(s: Scene) -> None:
 @case
 async def an_api_key_gives_its_rights_over_tls(s: Scene) -> None:
     s.cluster = s.clusters.secure
-    user = await s.cluster.ask("POST /v1/users", user=s.name, right=f"lock {s.name}")
+    user = await s.cluster.configure("POST /v1/users", user=s.name, right=f"lock {s.name}")
     await s.storm()  # after which each server knows the user
     client = await s.client(api_key=user["api_key"])
     lock = await client.lock(s.name)
@@ -442,7 +443,7 @@ async def an_api_key_gives_its_rights_over_tls(s: Scene) -> None:
 @case
 async def servers_of_another_authority_are_refused(s: Scene) -> None:
     s.cluster, foreign = s.clusters.secure, s.clusters.foreign
-    user = await foreign.ask("POST /v1/users", user=s.name, right="lock *")
+    user = await foreign.configure("POST /v1/users", user=s.name, right="lock *")
     client = await s.client(api_key=user["api_key"], ca=str(foreign.ca), patience_ms=2000)
     # A client that sent its key to these servers would get `unauthenticated`.
     await refused(client.lock(s.name), "unavailable")

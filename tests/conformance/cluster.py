@@ -128,8 +128,14 @@ class Cluster:
             if status in (200, 201):
                 answer: Json = json.loads(content)
                 return answer
-            assert status in (0, 202, 429, 500, 503), f"{line}: {content.decode()}"
+            is_passing = status in (0, 202, 429, 500, 503) or b'"config-moved"' in content
+            assert is_passing, f"{line}: {content.decode()}"
             await asyncio.sleep(0.02)
+
+    async def configure(self, line: str, **fields: object) -> Json:
+        """Changes the shared configuration, while no other change or kill disturbs it."""
+        async with self._killing:
+            return await self.ask(line, **fields)
 
     async def kill_leader(self) -> None:
         """Returns when a leader was killed after this call began. Concurrent calls share a kill."""

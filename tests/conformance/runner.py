@@ -25,7 +25,7 @@ NODE = ROOT / "adapters/clients/node"
 # These only end a test that hangs. The first is below the ttl `LONG` of the cases.
 CASE_SECONDS = 110
 CHECK_SECONDS = 300
-CASES_AT_ONCE = 8
+CASES_AT_ONCE = 10
 
 
 class Run:
@@ -60,11 +60,13 @@ class Run:
         return [sys.executable, str(HERE / "drivers/python.py"), driver.removeprefix("python-")]
 
     async def cases(self, name: str) -> None:
-        driver = await Driver.start(self.command(name))
+        driver = await Driver.start(self.command(name), self.clusters.calm)
         waiting = iter(CASES)
+        scenes: list[Scene] = []
 
         async def play(case: Case) -> None:
             scene = Scene(self.clusters, self.command(name), driver)
+            scenes.append(scene)
             try:
                 await case(scene)
             finally:
@@ -78,6 +80,8 @@ class Run:
             await asyncio.gather(*(work() for _ in range(CASES_AT_ONCE)))
         finally:
             await driver.stop()
+            for scene in scenes:
+                scene.close_ports()
 
     async def output(self, *command: str | Path, input: str = "") -> str:
         """Runs a program, which must succeed, with the address of the calm server."""
@@ -149,7 +153,8 @@ async def main(room: Path, drivers: list[str], data: Path) -> bool:
             await asyncio.gather(*(cluster.start() for cluster in vars(clusters).values()))
         checks = [run.node_checks()] if "node" in drivers else []
         checks += [run.python_checks()] if any("python" in name for name in drivers) else []
-        await asyncio.gather(*checks, *map(run.cases, drivers))
+        await asyncio.gather(*checks)  # first, since they need the processor and the cases time
+        await asyncio.gather(*map(run.cases, drivers))
     finally:
         for name, cluster in vars(clusters).items():
             cluster.stop()

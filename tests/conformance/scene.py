@@ -16,6 +16,8 @@ from network import Network
 
 # A ttl or wait that no case outlasts.
 LONG = 120_000
+# Many programs that start at once would take the processor from the servers.
+_starting = asyncio.Lock()
 
 
 class Refused(Exception):
@@ -47,11 +49,22 @@ class Driver:
         self._reading = asyncio.create_task(self._read())
 
     @classmethod
-    async def start(cls, command: list[str]) -> "Driver":
+    async def start(cls, command: list[str], cluster: Cluster) -> "Driver":
+        """Returns when the driver answers. It gets a first client of `cluster` for that."""
         pipe = asyncio.subprocess.PIPE
-        return cls(
-            await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe, env=ENVIRONMENT)
-        )
+        async with _starting:
+            driver = cls(
+                await asyncio.create_subprocess_exec(
+                    *command, stdin=pipe, stdout=pipe, env=ENVIRONMENT
+                )
+            )
+            await driver.send(
+                "connect",
+                urls=cluster.urls,
+                endpoints=[f"127.0.0.1:{cluster.ports[0] + 1}"],
+                patience_ms=LONG,
+            )
+        return driver
 
     async def _read(self) -> None:
         assert self.process.stdout
@@ -163,7 +176,7 @@ class Scene:
     async def client(self, own_process: bool = False, **fields: object) -> Client:
         driver = self._driver
         if own_process:
-            driver = await Driver.start(self._command)
+            driver = await Driver.start(self._command, self.clusters.calm)
             self._processes.append(driver)
         network = Network()
         self._networks.append(network)
@@ -202,7 +215,12 @@ class Scene:
         return time.monotonic()
 
     async def close(self) -> None:
+        """Ends the case. Its ports stay open, since its clients live on in the shared driver."""
         for network in self._networks:
-            network.close()
+            network.mend()
         for driver in self._processes:
             await driver.stop()
+
+    def close_ports(self) -> None:
+        for network in self._networks:
+            network.close()
