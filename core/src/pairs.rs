@@ -31,26 +31,49 @@ pub(crate) const fn width(tag: u8) -> Option<usize> {
     }
 }
 
+/// The position of the first zero. It tests eight bytes at once (Warren, "Hacker's Delight", 6-1).
+pub(crate) fn first_zero(bytes: &[u8]) -> Option<usize> {
+    const ONES: u64 = u64::from_le_bytes([1; 8]);
+    let mut rest = bytes;
+    while let Some((word, later)) = rest.split_first_chunk() {
+        let word = u64::from_le_bytes(*word);
+        let zeros = word.wrapping_sub(ONES) & !word & (ONES << 7);
+        if zeros != 0 {
+            let within = usize::try_from(zeros.trailing_zeros() / 8).ok()?;
+            return Some(bytes.len() - rest.len() + within);
+        }
+        rest = later;
+    }
+    Some(bytes.len() - rest.len() + rest.iter().position(|byte| *byte == 0)?)
+}
+
 /// Splits bytes at the first zero that is not escaped, and leaves that out.
+#[inline]
 fn split_text(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
-    let is_end = |at: &usize| bytes.get(*at) == Some(&0) && bytes.get(at + 1) != Some(&0xff);
-    let (text, rest) = bytes.split_at((0..bytes.len()).find(is_end)?);
-    Some((text, rest.get(1..)?))
+    let mut end = first_zero(bytes)?;
+    while let Some([0, 0xff, rest @ ..]) = bytes.get(end..) {
+        end += 2 + first_zero(rest)?;
+    }
+    Some((bytes.get(..end)?, bytes.get(end + 1..)?))
 }
 
 impl<'a> RawPair<'a> {
+    /// Removes the first pair from the bytes of a key that was checked before.
+    #[inline]
+    pub(crate) fn take(bytes: &mut &'a [u8]) -> Option<Self> {
+        let (name, rest) = split_text(bytes)?;
+        let (&tag, rest) = rest.split_first()?;
+        let value;
+        (value, *bytes) = match width(tag) {
+            Some(width) => rest.split_at_checked(width)?,
+            None => split_text(rest)?,
+        };
+        Some(Self { name, tag, value })
+    }
+
     /// The pairs of a key that was checked before, ordered by name.
     pub(crate) fn all(mut bytes: &'a [u8]) -> impl Iterator<Item = Self> + Clone {
-        core::iter::from_fn(move || {
-            let (name, rest) = split_text(bytes)?;
-            let (&tag, rest) = rest.split_first()?;
-            let value;
-            (value, bytes) = match width(tag) {
-                Some(width) => rest.split_at_checked(width)?,
-                None => split_text(rest)?,
-            };
-            Some(Self { name, tag, value })
-        })
+        core::iter::from_fn(move || Self::take(&mut bytes))
     }
 
     /// The pair with this escaped name, in a key that was checked before.
@@ -69,12 +92,19 @@ impl<'a> RawPair<'a> {
         RawPair::named(key, self.name) == Some(self)
     }
 
+    /// The pair's string. Empty if its value has another type.
+    pub(crate) fn as_text(self) -> &'a str {
+        let text = (self.tag == STRING).then(|| core::str::from_utf8(self.value).ok());
+        text.flatten().unwrap_or_default()
+    }
+
     /// The number of bytes that [`Self::write`] appends.
     pub(crate) fn size(self) -> usize {
         self.name.len() + 2 + self.value.len() + usize::from(width(self.tag).is_none())
     }
 
     /// Appends the canonical bytes of the pair.
+    #[inline]
     pub(crate) fn write(self, out: &mut Vec<u8>) {
         out.extend_from_slice(self.name);
         out.extend([0, self.tag]);

@@ -390,9 +390,9 @@ impl Machine {
             let holds = machine.grants.holds_of(grant).map(|(_, hold)| hold);
             for hold in holds.filter(|hold| which(hold.lock)) {
                 let lock = machine.locks.at(hold.lock);
-                let mode = machine.locks.mode_of(lock, hold.packed_mode);
                 // An event for each limit would take most of a claim's time, and of the history.
                 if !is_counter(&lock.key) {
+                    let mode = machine.locks.mode_of(lock, hold.packed_mode);
                     history.push(&event, &lock.key, mode, machine);
                 }
             }

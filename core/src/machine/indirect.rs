@@ -36,10 +36,22 @@ const PASSED_FOR_A_KEY: usize = 16;
 /// The locks of an indirect claim, as things are.
 #[derive(Debug)]
 pub(super) enum Resolved {
-    /// The claim can get all of these, which are in the order of keys.
-    Free(Vec<Part>),
+    /// The claim can get all of its locks.
+    Free {
+        /// The locks, in the order of keys.
+        parts: Vec<Part>,
+        /// The channel after which the round robin continues, if a worker asked for that order.
+        turn: Option<Key>,
+    },
     /// The claim has to wait for this one.
     Blocked(Part),
+}
+
+impl Resolved {
+    pub(super) fn free(mut parts: Vec<Part>, turn: Option<Key>) -> Self {
+        parts.sort_unstable_by(|a, b| a.key.cmp(&b.key));
+        Self::Free { parts, turn }
+    }
 }
 
 impl Parts {
@@ -54,11 +66,9 @@ const MANAGED: &str = "only servers take the counter of a limit, or a channel of
 impl Acquire {
     /// Checks the keys that belong to limits and work queues.
     pub(super) fn check_indirect(&self) -> Result<(), &'static str> {
-        let mut special = self
-            .parts
-            .iter()
-            .filter(|it| it.key.kind() != KeyKind::Plain);
-        let Some(part) = special.next() else {
+        let kinds = self.parts.iter().map(|part| (part.key.kind(), part));
+        let mut special = kinds.filter(|(kind, _)| *kind != KeyKind::Plain);
+        let Some((kind, part)) = special.next() else {
             return Ok(());
         };
         if self.any.is_some() || self.reentrant || special.next().is_some() {
@@ -66,7 +76,7 @@ impl Acquire {
                 "a claim for limits or for an item has one set of pairs, and is neither re-entrant nor for any of several locks",
             );
         }
-        match part.key.kind() {
+        match kind {
             KeyKind::Limited if part.key.permits().is_none() => {
                 Err("the number of permits must be from 1 to 2^30, as a u32")
             }
@@ -84,7 +94,7 @@ impl Acquire {
 
     /// The locks of an indirect claim. A worker's key gets the taints that it tolerates.
     fn asked(&self) -> Cow<'_, Parts> {
-        if self.parts.is_for_item() && !self.tolerates.is_empty() {
+        if !self.tolerates.is_empty() && self.parts.is_for_item() {
             let Part { key, mode } = self.parts.first();
             let taints = Value::Bytes(self.tolerates.as_bytes().into());
             if let Ok(key) = key.with(TOLERATES_NAME, taints) {
@@ -111,15 +121,15 @@ impl Machine {
     /// lock learns of a change only when a claim joins it.
     pub(super) fn is_free_for(&self, zone: ZoneId, queue_key: QueueKey, part: &Part) -> bool {
         let found = self.locks.named(zone, part.key.as_bytes());
-        let used = found.filter(|at| self.queues.is_used(self.locks.at(*at)));
-        if let Mode::Permits { n, capacity } = part.mode
-            && is_counter(part.key.as_bytes())
-        {
-            let taken = used.map_or(0, |at| self.locks.permits_taken(at));
-            return taken + u64::from(n) <= u64::from(capacity)
-                && used.is_none_or(|at| self.is_in_front(queue_key, at));
+        let (_, n, capacity) = part.mode.numbers();
+        match found.filter(|at| self.queues.is_used(self.locks.at(*at))) {
+            None => n <= capacity,
+            Some(at) if is_counter(part.key.as_bytes()) => {
+                self.locks.permits_taken(at) + u64::from(n) <= u64::from(capacity)
+                    && self.is_in_front(queue_key, at)
+            }
+            Some(at) => self.is_first(queue_key, Wanted::new(at, part.mode)),
         }
-        used.is_none_or(|at| self.is_first(queue_key, Wanted::new(at, part.mode)))
     }
 
     /// Finds the locks of an indirect claim. It keeps waiting for the lock `stands` while that stops
@@ -130,14 +140,14 @@ impl Machine {
         (queue_key, stands): (QueueKey, Option<&[u8]>),
         passed: &mut usize,
     ) -> Result<Resolved, Refusal> {
-        let Some(own) = asked.indirect() else {
-            panic!("an indirect claim has the pairs by which its locks are found");
-        };
-        let Some(n) = own.key.permits() else {
+        let own = asked.last();
+        let permits = (own.mode == Mode::Shared).then(|| own.key.permits());
+        let Some(n) = permits.flatten() else {
             let is_next = self.is_free_for(zone, queue_key, own);
             let found = is_next.then(|| self.next_channel((zone, &own.key), queue_key, passed));
-            let found = found.flatten().map(in_order).map(Resolved::Free);
-            return Ok(found.unwrap_or_else(|| Resolved::Blocked(own.clone())));
+            return Ok(found
+                .flatten()
+                .unwrap_or_else(|| Resolved::Blocked(own.clone())));
         };
         let mut parts = self.counters(zone, own.key.as_bytes(), n)?;
         // A claim for more than the maximum would hold back all others for ever.
@@ -156,7 +166,7 @@ impl Machine {
         let blocked = present.filter(is_blocked);
         Ok(match blocked.or_else(|| parts.iter().find(is_blocked)) {
             Some(part) => Resolved::Blocked(part.clone()),
-            None => Resolved::Free(in_order(parts)),
+            None => Resolved::free(parts, None),
         })
     }
 
@@ -174,7 +184,7 @@ impl Machine {
         self.check_taints(zone, &acquire.parts, &acquire.tolerates)?;
         let resolved = self.resolve((zone, asked), (queue_key, None), passed)?;
         let exceeded = match &resolved {
-            Resolved::Free(parts) => self.exceeded(zone, parts.len(), true),
+            Resolved::Free { parts, .. } => self.exceeded(zone, parts.len(), true),
             Resolved::Blocked(part) if acquire.wait_ms == 0 => {
                 return Err(self.why_blocked(zone, queue_key, part));
             }
@@ -206,8 +216,8 @@ impl Machine {
         let resolved = judged?;
         let mut options = self.options_of(command, acquire, from.session());
         Ok(match resolved {
-            Resolved::Free(parts) => {
-                self.note_turn(zone, &asked.first().key, &parts);
+            Resolved::Free { parts, turn } => {
+                turn.iter().for_each(|it| self.items.pass(zone, it));
                 let wanted = self.records_for(zone, &parts);
                 let grant = self.grant_at_once(&wanted, options, (command, from));
                 self.granted(grant, visible(parts))
@@ -235,7 +245,7 @@ impl Machine {
         let resolved =
             self.judge_indirect((command, acquire), (&acquire.asked(), queue_key), &mut 0);
         Ok(match resolved? {
-            Resolved::Free(parts) => DryRun::Get(visible(parts)),
+            Resolved::Free { parts, .. } => DryRun::Get(visible(parts)),
             Resolved::Blocked(part) => {
                 let lock = self.locks.named(command.zone, part.key.as_bytes());
                 let wanted = lock.map(|lock| Wanted::new(lock, part.mode));
@@ -267,11 +277,12 @@ impl Machine {
     pub(super) fn records_for(&mut self, zone: ZoneId, parts: &[Part]) -> Vec<Wanted> {
         let wanted = parts.iter().map(|part| {
             let found = self.locks.named(zone, part.key.as_bytes());
-            if found.is_none() {
+            if found.is_none() && part.mode == Mode::Exclusive {
                 self.workers.insert(zone, part.key.as_bytes());
             }
             let lock = self.lock_for(zone, found, part);
             if let Mode::Permits { capacity, .. } = part.mode
+                && found.is_some()
                 && is_counter(part.key.as_bytes())
             {
                 self.locks.set_capacity(lock, capacity);
@@ -309,8 +320,8 @@ impl Machine {
         let resolved = self.resolve_ticket((self.tickets.at(at), asked), &mut passed);
         self.spend(passed / PASSED_FOR_A_KEY);
         self.budget.spend_channels(passed);
-        let parts = match resolved {
-            Ok(Resolved::Free(parts)) => parts,
+        let (parts, turn) = match resolved {
+            Ok(Resolved::Free { parts, turn }) => (parts, turn),
             Ok(Resolved::Blocked(part)) => return self.wait_only_for(at, &[part]),
             Err(refusal) => return self.end_ticket(at, refusal, events),
         };
@@ -325,7 +336,7 @@ impl Machine {
         let needs_no_offer = self.needs_no_offer(at);
         if needs_no_offer || self.is_there(at, events) {
             self.spend(parts.len() - 1);
-            self.note_turn(zone, &asked.first().key, &parts);
+            turn.iter().for_each(|it| self.items.pass(zone, it));
             self.wait_only_for(at, &parts);
             if needs_no_offer {
                 self.grant_ticket(at, events);
@@ -369,11 +380,6 @@ impl Machine {
             self.woken.extend(lock);
         }
     }
-}
-
-fn in_order(mut parts: Vec<Part>) -> Vec<Part> {
-    parts.sort_unstable_by(|a, b| a.key.cmp(&b.key));
-    parts
 }
 
 /// The locks of a grant that its client is told of.

@@ -17,7 +17,6 @@ use super::table::Ref;
 use super::u64_of;
 use crate::ids::ZoneId;
 use crate::limits::PERMITS_MAX;
-use crate::pairs::RawPair;
 use alloc::boxed::Box;
 use alloc::string::ToString;
 use alloc::vec::Vec;
@@ -50,13 +49,6 @@ impl Limit {
     /// The key by which lists select and sort the limit: its group and its name.
     pub(crate) fn list_key(&self) -> Key {
         Key::counter(&self.name, self.group.raw())
-    }
-
-    /// The key of the counter for a claim to which the limit applies.
-    pub(super) fn counter(&self, pairs: &[u8]) -> Key {
-        let group = self.group.as_key().as_bytes();
-        let is_counted = |pair: &RawPair<'_>| RawPair::named(group, pair.name).is_some();
-        Key::counter(&self.name, RawPair::all(pairs).filter(is_counted))
     }
 }
 
@@ -120,9 +112,8 @@ impl Machine {
         n: u32,
     ) -> Result<Vec<Part>, Refusal> {
         let applying = self.rules.applying(zone, pairs)?.into_iter();
-        let counting = applying.filter(|(_, is_replaced)| !is_replaced);
-        let counters = counting.map(|(limit, _)| {
-            let (key, capacity) = (limit.counter(pairs), limit.max.unwrap_or(PERMITS_MAX));
+        let counters = applying.filter(|it| !it.is_replaced).map(|it| {
+            let (key, capacity) = (it.counter, it.limit.max.unwrap_or(PERMITS_MAX));
             let mode = Mode::Permits { n, capacity };
             Part { key, mode }
         });

@@ -108,6 +108,11 @@ impl Parts {
         &self.first
     }
 
+    /// The last key. In a valid claim for limits or for an item, the server finds locks by it.
+    pub(super) fn last(&self) -> &Part {
+        self.rest.last().unwrap_or(&self.first)
+    }
+
     /// All parts, in order.
     pub fn iter(&self) -> impl Iterator<Item = &Part> {
         core::iter::once(&self.first).chain(&*self.rest)

@@ -91,7 +91,10 @@ impl Machine {
             let front = self.queues.front(queue).map(|at| self.ticket_at(at));
             let front = front.filter(|it| self.is_ticket_alive(it) && !it.is_passed_over());
             if let Some(claim) = front.and_then(|ticket| Some((ticket, ticket.asked()?))) {
-                let is_free = matches!(self.resolve_ticket(claim, &mut 0), Ok(Resolved::Free(_)));
+                let is_free = matches!(
+                    self.resolve_ticket(claim, &mut 0),
+                    Ok(Resolved::Free { .. })
+                );
                 must(!is_free, "a waiting indirect claim is blocked")?;
             }
         }

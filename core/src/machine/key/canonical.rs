@@ -3,7 +3,7 @@
 use super::reserved::{COUNT_NAME, stands_alone};
 use super::{KeyError, PAIR_PREFIX, PATH_NAME, Value};
 use crate::limits::{KEY_BYTES_MAX, KEY_PAIRS_MAX, NAME_BYTES_MAX, VALUE_BYTES_MAX};
-use crate::pairs::{BYTES, RawPair, STRING, width};
+use crate::pairs::{BYTES, RawPair, STRING, first_zero, width};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -150,14 +150,14 @@ pub(super) fn check(bytes: &[u8]) -> Result<(), KeyError> {
 }
 
 fn check_path(escaped: &[u8]) -> Result<(), KeyError> {
-    let len = unescaped_len(escaped);
-    if len == 0 {
+    if escaped.is_empty() {
         return Err(KeyError::Empty);
     }
-    if len > NAME_BYTES_MAX {
-        return Err(KeyError::NameTooLong { len });
-    }
-    Ok(())
+    check_name_len(escaped)
+}
+
+fn check_name_len(escaped: &[u8]) -> Result<(), KeyError> {
+    len_above(escaped, NAME_BYTES_MAX).map_or(Ok(()), |len| Err(KeyError::NameTooLong { len }))
 }
 
 /// The pairs of a key that was checked before.
@@ -191,11 +191,7 @@ impl<'a> Reader<'a> {
         if name.is_empty() {
             return Err(not_canonical(start, "a name"));
         }
-        if unescaped_len(name) > NAME_BYTES_MAX {
-            return Err(KeyError::NameTooLong {
-                len: unescaped_len(name),
-            });
-        }
+        check_name_len(name)?;
         let tag_at = self.at;
         let tag = self.fixed(1)?.first().copied().unwrap_or_default();
         let start = self.at;
@@ -205,7 +201,7 @@ impl<'a> Reader<'a> {
             STRING | BYTES => self.escaped(tag == STRING)?,
             _ => self.fixed(width(tag).ok_or(not_canonical(tag_at, "the tag of a type"))?)?,
         };
-        if unescaped_len(value) > VALUE_BYTES_MAX && matches!(tag, STRING | BYTES) {
+        if len_above(value, VALUE_BYTES_MAX).is_some() {
             return Err(KeyError::ValueTooLong {
                 len: self.at - start,
             });
@@ -244,14 +240,12 @@ impl<'a> Reader<'a> {
         let start = self.at;
         loop {
             let rest = self.bytes.get(self.at..).unwrap_or_default();
-            let len = rest
-                .iter()
-                .position(|byte| *byte == 0)
-                .ok_or(not_canonical(self.bytes.len(), "the zero that ends it"))?;
+            let len =
+                first_zero(rest).ok_or(not_canonical(self.bytes.len(), "the zero that ends it"))?;
             // A zero is a character by itself, so the text on each side must be valid UTF-8 by
             // itself.
             let piece = rest.get(..len).unwrap_or_default();
-            if utf8 && core::str::from_utf8(piece).is_err() {
+            if utf8 && !piece.is_ascii() && core::str::from_utf8(piece).is_err() {
                 return Err(not_canonical(self.at, "UTF-8"));
             }
             let end = self.at + len;
@@ -266,7 +260,7 @@ impl<'a> Reader<'a> {
 }
 
 impl RawPair<'_> {
-    pub(super) fn decode(self) -> Value {
+    pub(in crate::machine) fn decode(self) -> Value {
         let number = big_endian(self.value);
         match self.tag {
             U8 => Value::U8(low(number)),
@@ -297,8 +291,10 @@ fn low<T: TryFrom<u64> + Default>(number: u64) -> T {
     T::try_from(number).unwrap_or_default()
 }
 
-fn unescaped_len(escaped: &[u8]) -> usize {
-    escaped.len() - escaped.iter().filter(|byte| **byte == 0).count()
+/// The length of a text without its escapes, if that is above `max`.
+fn len_above(escaped: &[u8], max: usize) -> Option<usize> {
+    let len = || escaped.len() - escaped.iter().filter(|byte| **byte == 0).count();
+    (escaped.len() > max).then(len).filter(|len| *len > max)
 }
 
 fn unescaped(escaped: &[u8]) -> Vec<u8> {

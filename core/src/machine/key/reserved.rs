@@ -60,14 +60,20 @@ pub enum KeyKind {
 impl KeyKind {
     /// The kind of the key with these canonical bytes.
     pub fn of(key: &[u8]) -> Self {
-        let kinds = reserved_in(key).map(|pair| match pair.name {
-            name if name == LIMIT_NAME.as_bytes() => Self::Counter,
-            name if name == LIMITS_NAME.as_bytes() => Self::Limited,
-            name if name == TAKE_NAME.as_bytes() => Self::Workers,
-            name if name == QUEUE_NAME.as_bytes() => Self::Channel,
-            _ => Self::Plain,
-        });
-        kinds.max().unwrap_or(Self::Plain)
+        let mut kind = Self::Plain;
+        // In the order of names, no pair after one of the first three changes the kind.
+        for tail in reserved_tails(key) {
+            if begins_with(tail, LIMIT_NAME) {
+                return Self::Counter;
+            } else if begins_with(tail, LIMITS_NAME) {
+                return Self::Limited;
+            } else if begins_with(tail, TAKE_NAME) {
+                return Self::Workers;
+            } else if begins_with(tail, QUEUE_NAME) {
+                kind = Self::Channel;
+            }
+        }
+        kind
     }
 
     /// Whether the server finds the locks that a claim for such a key gets.
@@ -82,23 +88,51 @@ pub(crate) fn stands_alone(name: &[u8]) -> bool {
     name == PATH_NAME.as_bytes() || name.starts_with(PAIR_PREFIX.as_bytes())
 }
 
+/// Whether the first pair of these bytes has this name. `00 ff` would be a zero within a longer name.
+#[inline]
+fn begins_with(pairs: &[u8], name: &str) -> bool {
+    matches!(pairs.strip_prefix(name.as_bytes()), Some([0, ..0xff, ..]))
+}
+
+/// Whether the pair of a key stands alone.
+fn is_alone(key: &[u8]) -> bool {
+    begins_with(key, PATH_NAME) || key.starts_with(PAIR_PREFIX.as_bytes())
+}
+
+/// The rest of a key from each of its reserved pairs on. A pair is parsed only to get past it.
+#[inline]
+fn reserved_tails(key: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let (mut rest, mut is_first) = (if is_alone(key) { &[] } else { key }, true);
+    let tails = core::iter::from_fn(move || {
+        if !core::mem::take(&mut is_first) {
+            RawPair::take(&mut rest)?;
+        }
+        // Names are sorted, so that none with `_` follows one with a small letter.
+        (*rest.first()? <= b'_').then_some(rest)
+    });
+    tails.filter(|tail| tail.starts_with(b"_"))
+}
+
 /// The reserved pairs of a key.
-pub(crate) fn reserved_in(key: &[u8]) -> impl Iterator<Item = RawPair<'_>> {
-    let is_alone = key.starts_with(b"_path\0") || key.starts_with(PAIR_PREFIX.as_bytes());
-    let pairs = RawPair::all(if is_alone { &[] } else { key });
-    // Names are sorted, so that none with `_` follows one with a small letter.
-    let first = pairs.take_while(|pair| pair.name.first() <= Some(&b'_'));
-    first.filter(|pair| pair.name.starts_with(b"_"))
+fn reserved_in(key: &[u8]) -> impl Iterator<Item = RawPair<'_>> {
+    reserved_tails(key).filter_map(|mut tail| RawPair::take(&mut tail))
+}
+
+/// The reserved pair with this name.
+#[inline]
+fn reserved<'a>(key: &'a [u8], name: &str) -> Option<RawPair<'a>> {
+    RawPair::take(&mut reserved_tails(key).find(|tail| begins_with(tail, name))?)
 }
 
 /// Whether a key has reserved pairs. Servers and native clients of the first release cannot read it.
 pub(crate) fn is_reserved(key: &[u8]) -> bool {
-    reserved_in(key).next().is_some()
+    reserved_tails(key).next().is_some()
 }
 
 /// Whether a key is that of a limit's counter.
 pub(crate) fn is_counter(key: &[u8]) -> bool {
-    reserved_in(key).any(|pair| pair.name == LIMIT_NAME.as_bytes())
+    let first = reserved_tails(key).find(|tail| *tail >= LIMIT_NAME.as_bytes());
+    first.is_some_and(|tail| begins_with(tail, LIMIT_NAME))
 }
 
 fn is_servers(pair: &RawPair<'_>) -> bool {
@@ -112,11 +146,10 @@ pub(crate) fn private_names(key: &[u8]) -> impl Iterator<Item = &[u8]> {
     private.map(|pair| pair.name)
 }
 
-/// The text of the pair with this name. Empty if there is none.
+/// The text of the reserved pair with this name. Empty if there is none.
+#[inline]
 pub(crate) fn text_in<'a>(key: &'a [u8], name: &str) -> &'a str {
-    let pair = RawPair::named(key, name.as_bytes()).filter(|pair| pair.tag == STRING);
-    let text = pair.and_then(|pair| core::str::from_utf8(pair.value).ok());
-    text.unwrap_or_default()
+    reserved(key, name).map_or("", RawPair::as_text)
 }
 
 /// Checks the name of a limit, an override or a work queue. It fits a URL and a metric's label as
@@ -195,9 +228,9 @@ impl Key {
         Self::of_raw(RawPair::all(&self.0).filter(|pair| pair.name != name.as_bytes()))
     }
 
-    /// The value of the pair with this name.
+    /// The value of the reserved pair with this name.
     pub(crate) fn value(&self, name: &str) -> Option<Value> {
-        RawPair::named(&self.0, name.as_bytes()).map(RawPair::decode)
+        reserved(&self.0, name).map(RawPair::decode)
     }
 
     pub(crate) fn from_owned(pairs: &[(String, Value)]) -> Result<Self, KeyError> {
@@ -235,11 +268,12 @@ impl Key {
         if self.0.len() > PAIRS_BYTES_MAX {
             return Err("the pairs can have at most 1 KiB");
         }
-        if RawPair::all(&self.0).any(|pair| stands_alone(pair.name)) {
+        if is_alone(&self.0) {
             return Err("pairs such as repo=\"web\" are needed, not a path");
         }
-        let is_allowed = |name| name == own.as_bytes() || name == QUEUE_NAME.as_bytes();
-        if reserved_in(&self.0).any(|pair| is_servers(&pair) && !is_allowed(pair.name)) {
+        let is_allowed = |tail| begins_with(tail, QUEUE_NAME) || begins_with(tail, own);
+        let mut others = reserved_tails(&self.0).filter(|tail| !is_allowed(*tail));
+        if others.any(|tail| SERVERS_NAMES.iter().any(|name| begins_with(tail, name))) {
             return Err(
                 "only servers use the names _item, _limit, _limits, _selector, _take and _tolerates",
             );

@@ -1,4 +1,5 @@
 use super::*;
+use crate::pairs::first_zero;
 use alloc::string::ToString;
 use alloc::vec;
 use core::cmp::Ordering;
@@ -284,6 +285,34 @@ fn reserved_pairs_do_not_count_as_pairs() {
     let most = many(64).unwrap();
     assert_eq!(Key::parse(most.bytes().clone()), Ok(most));
     assert_eq!(many(65), Err(KeyError::TooManyPairs { count: 65 }));
+}
+
+#[test]
+fn a_longer_name_is_not_taken_for_a_reserved_one() {
+    let kind = |names: &[&str]| {
+        let pairs: Vec<_> = names.iter().map(|name| (*name, Value::U8(1))).collect();
+        let key = Key::from_pairs(&pairs).unwrap();
+        assert!(is_reserved(key.as_bytes()), "{names:?}");
+        assert_eq!(is_counter(key.as_bytes()), key.kind() == KeyKind::Counter);
+        key.kind()
+    };
+    assert_eq!(kind(&["_path\0x", "_queue"]), KeyKind::Channel);
+    assert_eq!(kind(&["_limit\0", "_limit2", "_taken"]), KeyKind::Plain);
+    assert_eq!(kind(&["A", "_a", "_limit", "_limits"]), KeyKind::Counter);
+    assert_eq!(kind(&["_limits", "_queue", "_take"]), KeyKind::Limited);
+    assert_eq!(kind(&["_queue", "_take", "z"]), KeyKind::Workers);
+}
+
+#[test]
+fn the_first_zero_is_found_at_every_position() {
+    for (len, other) in (0..20).flat_map(|len| [1, 0x80, 0xff].map(|other| (len, other))) {
+        let mut bytes = vec![other; len];
+        assert_eq!(first_zero(&bytes), None);
+        for at in (0..len).rev() {
+            bytes[at] = 0;
+            assert_eq!(first_zero(&bytes), Some(at));
+        }
+    }
 }
 
 #[test]

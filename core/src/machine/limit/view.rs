@@ -65,11 +65,10 @@ impl Machine {
     /// The limits that apply to a claim with these pairs, each before its overrides.
     pub(crate) fn limits_of(&self, zone: ZoneId, pairs: &Key) -> Result<Vec<LimitView>, Refusal> {
         let applying = self.rules.applying(zone, pairs.as_bytes())?.into_iter();
-        let views = applying.map(|(limit, is_replaced)| {
-            let mut view = LimitView::unused(limit);
-            view.is_replaced = is_replaced;
-            let counter = limit.counter(pairs.as_bytes());
-            if let Some(at) = self.locks.named(zone, counter.as_bytes()) {
+        let views = applying.map(|it| {
+            let mut view = LimitView::unused(it.limit);
+            view.is_replaced = it.is_replaced;
+            if let Some(at) = self.locks.named(zone, it.counter.as_bytes()) {
                 self.add_use(&mut view, at);
                 let holders = self.grants.holders(self.locks.at(at));
                 let holders = holders.filter(|(grant, _)| self.is_alive(grant));
@@ -117,15 +116,15 @@ impl Machine {
 
     /// The holders of the pairs of a claim that a limit would count today, and does not.
     fn uncounted(&self, limit: &Limit, pairs: &Lock) -> usize {
-        let counts =
-            |(other, is_replaced): &(&Limit, bool)| other.name == limit.name && !is_replaced;
-        let applying = || self.rules.applying(limit.zone, &pairs.key);
-        if !limit.group.applies_to(&pairs.key) || !applying().iter().flatten().any(counts) {
+        if !limit.group.applies_to(&pairs.key) {
             return 0;
         }
-        let counter = self
-            .locks
-            .named(limit.zone, limit.counter(&pairs.key).as_bytes());
+        let applying = self.rules.applying(limit.zone, &pairs.key);
+        let mut counting = applying.iter().flatten().filter(|it| !it.is_replaced);
+        let Some(own) = counting.find(|it| it.limit.name == limit.name) else {
+            return 0;
+        };
+        let counter = self.locks.named(limit.zone, own.counter.as_bytes());
         let is_counted = |grant| counter.and_then(|lock| self.grants.packed_mode_of(grant, lock));
         let holders = self.grants.holders(pairs);
         let alive = holders.filter(|(grant, _)| self.is_alive(grant) && !grant.is_lost());

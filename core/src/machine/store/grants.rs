@@ -198,13 +198,16 @@ impl Grants {
         queues: &Queues,
     ) {
         let at = self.holds.vacant();
-        self.holds.insert(Hold {
-            grant,
-            lock,
-            beside: RingLinks::alone(at),
-            next: self.table.at_mut(grant).holds.replace(at),
-            packed_mode,
-        });
+        self.holds.place(
+            at,
+            Hold {
+                grant,
+                lock,
+                beside: RingLinks::alone(at),
+                next: self.table.at_mut(grant).holds.replace(at),
+                packed_mode,
+            },
+        );
         self.join_holders(at, locks, queues);
     }
 

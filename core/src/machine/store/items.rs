@@ -14,17 +14,19 @@ use crate::machine::table::Ref;
 use crate::machine::work_queue::{ChannelOrder, Item, ItemState};
 use crate::time::ClusterTime;
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
+use alloc::collections::btree_map::{BTreeMap, Range};
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 
-/// The position of a ready channel in one order: a class, a number, and its next item.
-type Rank = (u8, u64, ItemId);
+/// The position of a ready channel in one order: a number, and its next item.
+type Rank = (u64, ItemId);
 
 /// A channel with items that have not failed.
 #[derive(Clone, Debug)]
 pub(in crate::machine) struct Channel {
     pub(in crate::machine) zone: ZoneId,
     pub(in crate::machine) key: Key,
+    queue: Ref<WorkQueue>,
     /// Its items by [`Item::place`]. The channel is ready if the first one is waiting.
     items: BTreeMap<(u64, ItemId), Ref<Item>>,
 }
@@ -37,8 +39,17 @@ pub(in crate::machine) struct WorkQueue {
     counts: ItemCounts,
     /// The items that have not failed, with the time of their push.
     open: BTreeMap<ItemId, ClusterTime>,
-    /// The next items of the ready channels: by age, by priority, and by the hash of the channel.
-    ready: [BTreeMap<Rank, Ref<Item>>; 3],
+    ready: Ready,
+}
+
+/// The next items of the ready channels of a queue, in each order.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+struct Ready {
+    by_age: BTreeMap<Rank, Ref<Item>>,
+    /// Only the items with a priority.
+    by_priority: BTreeMap<(Reverse<u8>, Rank), Ref<Item>>,
+    /// By the hash of the channel.
+    by_hash: BTreeMap<Rank, Ref<Item>>,
 }
 
 /// What a queue contains.
@@ -71,10 +82,42 @@ pub(in crate::machine) struct Items {
 
 tables!(Items in items: NamedTable<Item> { Item in table, Cursor in cursors });
 
-fn ranks(next: &Item) -> [Rank; 3] {
-    let hash = hash64(next.channel.as_bytes());
-    let class = u8::MAX - next.priority;
-    [(0, next.turn), (class, next.turn), (0, hash)].map(|(class, number)| (class, number, next.id))
+/// The first item of a ready channel, with all that decides the channel's ranks.
+#[derive(Clone, Copy, Eq, PartialEq)]
+struct NextItem {
+    at: Ref<Item>,
+    id: ItemId,
+    turn: u64,
+    priority: u8,
+}
+
+impl Ready {
+    /// Moves the channel with this hash, after its next item has changed.
+    fn replace(&mut self, hash: u64, before: Option<NextItem>, after: Option<NextItem>) {
+        if let Some(NextItem {
+            id, turn, priority, ..
+        }) = before
+        {
+            self.by_age.remove(&(turn, id));
+            self.by_hash.remove(&(hash, id));
+            if priority > 0 {
+                self.by_priority.remove(&(Reverse(priority), (turn, id)));
+            }
+        }
+        if let Some(NextItem {
+            at,
+            id,
+            turn,
+            priority,
+        }) = after
+        {
+            self.by_age.insert((turn, id), at);
+            self.by_hash.insert((hash, id), at);
+            if priority > 0 {
+                self.by_priority.insert((Reverse(priority), (turn, id)), at);
+            }
+        }
+    }
 }
 
 impl ItemCounts {
@@ -93,8 +136,7 @@ impl WorkQueue {
 
     /// The number of channels whose next item waits for a worker.
     pub(crate) fn ready(&self) -> usize {
-        let [by_age, ..] = &self.ready;
-        by_age.len()
+        self.ready.by_age.len()
     }
 
     /// When the oldest item that has not failed was pushed.
@@ -147,19 +189,26 @@ impl Items {
         order: ChannelOrder,
         random: u64,
     ) -> impl Iterator<Item = &Item> {
-        let [by_age, by_priority, by_hash] = &queue.ready;
-        let (ready, from) = match order {
-            ChannelOrder::Oldest => (by_age, 0),
-            ChannelOrder::Priority => (by_priority, 0),
-            ChannelOrder::Random => (by_hash, random),
+        let ready = &queue.ready;
+        let around = |hash| {
+            let from = (hash, ItemId::default());
+            (ready.by_hash.range(from..), ready.by_hash.range(..from))
+        };
+        let (first, then) = match order {
+            ChannelOrder::Oldest | ChannelOrder::Priority => {
+                (ready.by_age.range(..), Range::default())
+            }
+            ChannelOrder::Random => around(random),
             ChannelOrder::RoundRobin => {
                 let cursor = self.cursors.get(queue.zone, &queue.name);
-                (by_hash, cursor.map_or(0, |it| it.last.wrapping_add(1)))
+                around(cursor.map_or(0, |it| it.last.wrapping_add(1)))
             }
         };
-        let from = (0, from, ItemId::default());
-        let round = ready.range(from..).chain(ready.range(..from));
-        round.map(|(_, at)| self.table.at(*at))
+        let has_classes = order == ChannelOrder::Priority;
+        let urgent = has_classes.then(|| ready.by_priority.values());
+        let urgent = urgent.unwrap_or_default().map(|at| self.table.at(*at));
+        let others = first.chain(then).map(|(_, at)| self.table.at(*at));
+        urgent.chain(others.filter(move |item| !has_classes || item.priority == 0))
     }
 
     /// Lets the round robin of a queue continue after this channel.
@@ -174,33 +223,47 @@ impl Items {
     }
 
     pub(crate) fn insert(&mut self, mut item: Item) -> Ref<Item> {
+        let known = self.channels.named(item.zone, item.channel.as_bytes());
         // The command's bytes would keep its whole entry in memory.
-        let known = self.channels.get(item.zone, item.channel.as_bytes());
-        let copy = || Key::copied(item.channel.as_bytes());
-        item.channel = known.map_or_else(copy, |channel| channel.key.clone());
+        let add = || self.add_channel(item.zone, Key::copied(item.channel.as_bytes()));
+        let channel = known.unwrap_or_else(add);
+        item.channel = self.channels.at(channel).key.clone();
         let at = self.table.insert(item);
-        self.enlist(at);
+        self.edit(channel, |items| items.enlist(channel, at, false));
         at
     }
 
-    /// Changes an item, except for its channel.
+    /// Changes an item, except for its number, its channel and the time of its push.
     pub(crate) fn change(&mut self, at: Ref<Item>, change: impl FnOnce(&mut Item)) {
-        self.delist(at);
-        change(self.table.at_mut(at));
-        self.enlist(at);
-        self.tidy_up(at);
+        let channel = self.channel_for(at);
+        self.edit(channel, |items| {
+            let was_open = items.delist(channel, at);
+            change(items.table.at_mut(at));
+            items.enlist(channel, at, was_open);
+        });
     }
 
     pub(crate) fn remove(&mut self, at: Ref<Item>) {
-        self.delist(at);
-        self.tidy_up(at);
-        self.table.remove(at);
+        let channel = self.channel_for(at);
+        self.edit(channel, |items| {
+            items.delist(channel, at);
+            let queue = items.queues.at_mut(items.channels.at(channel).queue);
+            queue.open.remove(&items.table.remove(at).id);
+        });
     }
 
-    /// Adds an item to its channel, its queue and the timers.
-    fn enlist(&mut self, at: Ref<Item>) {
+    /// The channel of an item. It is added if there is none, as for a failed item.
+    fn channel_for(&mut self, at: Ref<Item>) -> Ref<Channel> {
         let item = self.table.at(at);
-        let (zone, name) = (item.zone, item.channel.queue());
+        match self.channels.named(item.zone, item.channel.as_bytes()) {
+            Some(channel) => channel,
+            None => self.add_channel(item.zone, item.channel.clone()),
+        }
+    }
+
+    /// Adds an empty channel, and its queue if that is new too. [`Self::edit`] must follow.
+    fn add_channel(&mut self, zone: ZoneId, key: Key) -> Ref<Channel> {
+        let name = key.queue();
         let queue = self.queues.named(zone, name).unwrap_or_else(|| {
             let name = name.into();
             self.queues.insert(WorkQueue {
@@ -209,54 +272,80 @@ impl Items {
                 ..WorkQueue::default()
             })
         });
-        let queue = self.queues.at_mut(queue);
+        let items = BTreeMap::new();
+        self.channels.insert(Channel {
+            zone,
+            key,
+            queue,
+            items,
+        })
+    }
+
+    /// Changes the items of a channel, and then its position among the ready channels.
+    fn edit(&mut self, at: Ref<Channel>, edit: impl FnOnce(&mut Self)) {
+        let before = self.next_item(at);
+        edit(self);
+        let after = self.next_item(at);
+        if before != after {
+            let channel = self.channels.at(at);
+            let ready = &mut self.queues.at_mut(channel.queue).ready;
+            ready.replace(hash64(channel.key.as_bytes()), before, after);
+        }
+        self.tidy_up(at);
+    }
+
+    /// `None` if the channel is not ready.
+    fn next_item(&self, channel: Ref<Channel>) -> Option<NextItem> {
+        let (_, &at) = self.channels.at(channel).items.first_key_value()?;
+        let item = self.table.at(at);
+        (item.state == ItemState::Waiting).then_some(NextItem {
+            at,
+            id: item.id,
+            turn: item.turn,
+            priority: item.priority,
+        })
+    }
+
+    /// Adds an item to its channel, its queue and the timers. `was_open` tells whether the queue still
+    /// has it among its open items.
+    fn enlist(&mut self, channel: Ref<Channel>, at: Ref<Item>, was_open: bool) {
+        let (item, channel) = (self.table.at(at), self.channels.at_mut(channel));
+        let queue = self.queues.at_mut(channel.queue);
         queue.counts.count(item, |sum, own| sum + own);
-        self.bytes.add(zone, item.size());
+        self.bytes.add(item.zone, item.size());
         if let Some(place) = item.place() {
-            queue.open.insert(item.id, item.since);
-            let channel = self.channels.named(zone, item.channel.as_bytes());
-            let channel = channel.unwrap_or_else(|| {
-                let (key, items) = (item.channel.clone(), BTreeMap::new());
-                self.channels.insert(Channel { zone, key, items })
-            });
-            let channel = self.channels.at_mut(channel);
-            reorder(&self.table, queue, channel, |all| all.insert(place, at));
+            channel.items.insert(place, at);
+            if !was_open {
+                queue.open.insert(item.id, item.since);
+            }
+        } else {
+            queue.open.remove(&item.id);
         }
         if item.state.is_timed() {
             self.table.set_timer(at);
         }
     }
 
-    /// Undoes [`Self::enlist`]. An empty channel or queue stays until [`Self::tidy_up`].
-    fn delist(&mut self, at: Ref<Item>) {
+    /// Undoes [`Self::enlist`], except that an open item stays one. Returns whether it is open.
+    fn delist(&mut self, channel: Ref<Channel>, at: Ref<Item>) -> bool {
         self.table.stop_timer(at);
-        let item = self.table.at(at);
-        let Some(queue) = self.queues.named(item.zone, item.channel.queue()) else {
-            panic!("an item is in its queue");
-        };
-        let queue = self.queues.at_mut(queue);
+        let (item, channel) = (self.table.at(at), self.channels.at_mut(channel));
+        let queue = self.queues.at_mut(channel.queue);
         queue.counts.count(item, |sum, own| sum - own);
         self.bytes.subtract(item.zone, item.size());
-        let channel = self.channels.named(item.zone, item.channel.as_bytes());
-        if let Some((place, channel)) = item.place().zip(channel) {
-            queue.open.remove(&item.id);
-            let channel = self.channels.at_mut(channel);
-            reorder(&self.table, queue, channel, |all| all.remove(&place));
-        }
+        let place = item.place();
+        place.is_some_and(|place| channel.items.remove(&place).is_some())
     }
 
-    /// Removes the channel and the queue of an item if they are empty.
-    fn tidy_up(&mut self, at: Ref<Item>) {
-        let item = self.table.at(at);
-        let channel = self.channels.named(item.zone, item.channel.as_bytes());
-        if let Some(empty) = channel.filter(|at| self.channels.at(*at).items.is_empty()) {
-            self.channels.remove(empty);
+    /// Removes a channel and its queue if they are empty.
+    fn tidy_up(&mut self, channel: Ref<Channel>) {
+        if !self.channels.at(channel).items.is_empty() {
+            return;
         }
-        let name = item.channel.queue();
-        let queue = self.queues.named(item.zone, name);
-        if let Some(empty) = queue.filter(|at| self.queues.at(*at).counts.items == 0) {
-            self.queues.remove(empty);
-            if let Some(cursor) = self.cursors.named(item.zone, name) {
+        let queue = self.channels.remove(channel).queue;
+        if self.queues.at(queue).counts.items == 0 {
+            let queue = self.queues.remove(queue);
+            if let Some(cursor) = self.cursors.named(queue.zone, &queue.name) {
                 self.cursors.remove(cursor);
             }
         }
@@ -267,7 +356,10 @@ impl Items {
         must(self.table.rebuild_index(), "an item is found by its number")?;
         must(self.cursors.rebuild_index(), "a queue has one cursor")?;
         let all: Vec<Ref<Item>> = self.table.iter().map(|(at, _)| at).collect();
-        all.into_iter().for_each(|at| self.enlist(at));
+        for at in all {
+            let channel = self.channel_for(at);
+            self.edit(channel, |items| items.enlist(channel, at, false));
+        }
         let mut cursors = self.cursors.iter();
         let have_queues = cursors.all(|(_, it)| self.queue(it.zone, &it.queue).is_some());
         must(have_queues, "a queue without items has no cursor")
@@ -305,34 +397,5 @@ impl Items {
         });
         let are_all = self.queues.len() == again.queues.len();
         must(is_same && are_all, "a queue knows its ready channels")
-    }
-}
-
-/// Changes the items of a channel, and the channel's position among the ready ones of its queue.
-fn reorder(
-    items: &NamedTable<Item>,
-    queue: &mut WorkQueue,
-    channel: &mut Channel,
-    change: impl FnOnce(&mut BTreeMap<(u64, ItemId), Ref<Item>>) -> Option<Ref<Item>>,
-) {
-    let ready = |channel: &Channel| {
-        let first = channel.items.values().next().copied();
-        first.filter(|at| items.at(*at).state == ItemState::Waiting)
-    };
-    let before = ready(channel);
-    change(&mut channel.items);
-    let after = ready(channel);
-    if before == after {
-        return;
-    }
-    if let Some(at) = before {
-        for (ready, rank) in queue.ready.iter_mut().zip(ranks(items.at(at))) {
-            ready.remove(&rank);
-        }
-    }
-    if let Some(at) = after {
-        for (ready, rank) in queue.ready.iter_mut().zip(ranks(items.at(at))) {
-            ready.insert(rank, at);
-        }
     }
 }

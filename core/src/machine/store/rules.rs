@@ -11,6 +11,7 @@ use crate::limits::CLAIM_LIMITS_MAX;
 use crate::machine::answer::{Refusal, Table};
 use crate::machine::audit::{Checked, must};
 use crate::machine::index::{Hasher, Index};
+use crate::machine::key::Key;
 use crate::machine::limit::Limit;
 use crate::machine::named::NamedTable;
 use crate::machine::table::Ref;
@@ -19,6 +20,9 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
+
+/// A search begins with room for so many limits, because growing costs as much as finding one.
+const USUAL_LIMITS: usize = 16;
 
 /// The limits and overrides of all zones.
 #[derive(Debug, Default)]
@@ -35,36 +39,50 @@ pub(in crate::machine) struct Rules {
 
 tables!(Rules in rules: NamedTable<Limit> { Limit in table });
 
-/// Begins the path of a trie: that of the overrides of a limit, or that of all limits. No name of a
-/// pair begins with the byte ff.
-fn begin(path: &mut Vec<u8>, overridden: Option<&str>) {
-    path.clear();
+/// The path of the root of a trie: that of the overrides of a limit, or that of all limits. No name of
+/// a pair begins with the byte ff.
+fn root(overridden: Option<&str>) -> Vec<u8> {
+    let mut path = Vec::with_capacity(128);
     if let Some(limit) = overridden {
         path.push(0xff);
         path.extend_from_slice(limit.as_bytes());
         path.push(0);
     }
+    path
 }
 
-/// The hashes of the nodes that lead to a limit, and that of its own node.
+/// The hashes of the nodes between the root and a limit, and that of its own node.
 fn nodes(hasher: Hasher, limit: &Limit) -> (Vec<u64>, u64) {
-    let (mut path, mut before) = (Vec::new(), Vec::new());
-    begin(&mut path, limit.overrides());
+    let (mut path, mut before) = (root(limit.overrides()), Vec::new());
     for pair in limit.group.raw() {
-        before.push(hasher.hash(limit.zone, &path));
         pair.write(&mut path);
+        before.push(hasher.hash(limit.zone, &path));
     }
-    (before, hasher.hash(limit.zone, &path))
+    let own = before.pop().unwrap_or_default();
+    (before, own)
+}
+
+/// A limit or an override that applies to a claim.
+pub(in crate::machine) struct Applying<'r> {
+    pub(in crate::machine) limit: &'r Limit,
+    /// The key of its counter for the claim's values.
+    pub(in crate::machine) counter: Key,
+    /// Whether overrides count instead.
+    pub(in crate::machine) is_replaced: bool,
 }
 
 /// A search in one trie.
 struct GroupSearch<'a, 'r> {
     zone: ZoneId,
     overridden: Option<&'r str>,
-    path: &'a mut Vec<u8>,
+    /// All pairs of the claim.
+    pairs: &'a [u8],
+    path: Vec<u8>,
     /// Where the pairs begin in `path`.
     root: usize,
-    found: &'a mut Vec<(&'r Limit, bool)>,
+    /// The pairs of the claim that allowed the steps of `path`.
+    matched: Vec<RawPair<'a>>,
+    found: &'a mut Vec<Applying<'r>>,
 }
 
 impl Rules {
@@ -97,45 +115,35 @@ impl Rules {
             .map(Ref::raw)
     }
 
-    fn at_node(&self, hash: u64, of: (ZoneId, Option<&str>, &[u8])) -> Option<&Limit> {
-        let found = self.by_path.find(hash, |at| {
+    fn at_node(&self, hash: u64, of: (ZoneId, Option<&str>, &[u8])) -> Option<Ref<Limit>> {
+        self.by_path.find(hash, |at| {
             let limit = self.table.at(at);
             (
                 limit.zone,
                 limit.overrides(),
                 limit.group.as_key().as_bytes(),
             ) == of
-        });
-        found.map(|at| self.table.at(at))
+        })
     }
 
     /// The limit with the same group, or the override of the same limit with the same group.
     pub(crate) fn with_group_of(&self, limit: &Limit) -> Option<&Limit> {
         let (_, hash) = nodes(self.hasher(), limit);
         let group = limit.group.as_key().as_bytes();
-        self.at_node(hash, (limit.zone, limit.overrides(), group))
+        let found = self.at_node(hash, (limit.zone, limit.overrides(), group));
+        found.map(|at| self.table.at(at))
     }
 
-    /// The limits and overrides that apply to a claim with these pairs, each with whether overrides
-    /// replace it. Overrides follow their limit.
+    /// The limits and overrides that apply to a claim with these pairs. Overrides follow their limit.
     pub(crate) fn applying(
         &self,
         zone: ZoneId,
         pairs: &[u8],
-    ) -> Result<Vec<(&Limit, bool)>, Refusal> {
+    ) -> Result<Vec<Applying<'_>>, Refusal> {
         let mut found = Vec::new();
         if self.counts.of(zone) > 0 {
-            let pairs: Vec<RawPair<'_>> = RawPair::all(pairs).collect();
-            let mut path = Vec::with_capacity(128);
-            self.search((zone, None), &pairs, &mut path, &mut found);
-            for (limit, _) in core::mem::take(&mut found) {
-                let own = found.len();
-                found.push((limit, false));
-                self.search((zone, Some(&limit.name)), &pairs, &mut path, &mut found);
-                if let Some([(_, is_replaced), _, ..]) = found.get_mut(own..) {
-                    *is_replaced = true;
-                }
-            }
+            found.reserve(USUAL_LIMITS);
+            self.search((zone, None), pairs, &mut found);
         }
         let what = Table::Applying;
         let are_few = found.len() <= CLAIM_LIMITS_MAX;
@@ -145,42 +153,59 @@ impl Rules {
     fn search<'r>(
         &'r self,
         (zone, overridden): (ZoneId, Option<&'r str>),
-        pairs: &[RawPair<'_>],
-        path: &mut Vec<u8>,
-        found: &mut Vec<(&'r Limit, bool)>,
+        pairs: &[u8],
+        found: &mut Vec<Applying<'r>>,
     ) {
-        begin(path, overridden);
-        if self.is_inner(self.hasher().hash(zone, path)) {
-            let mut search = GroupSearch {
-                zone,
-                overridden,
-                root: path.len(),
-                path,
-                found,
-            };
-            self.step(&mut search, pairs);
-        }
+        let path = root(overridden);
+        let mut search = GroupSearch {
+            zone,
+            overridden,
+            pairs,
+            root: path.len(),
+            path,
+            matched: Vec::new(),
+            found,
+        };
+        self.step(&mut search, pairs);
     }
 
-    /// Tries each of `pairs` as the next step, with any value and with its own.
-    fn step<'r>(&'r self, search: &mut GroupSearch<'_, 'r>, mut pairs: &[RawPair<'_>]) {
+    /// Tries each pair of `later` as the next step, with any value and with its own.
+    fn step<'a, 'r>(&'r self, search: &mut GroupSearch<'a, 'r>, mut later: &'a [u8]) {
         let len = search.path.len();
-        while let [pair, later @ ..] = pairs
+        while let Some(pair) = RawPair::take(&mut later)
             && search.found.len() <= CLAIM_LIMITS_MAX
         {
-            let own = Some(*pair).filter(|pair| *pair != pair.any());
-            for step in core::iter::once(pair.any()).chain(own) {
-                step.write(search.path);
-                let hash = self.hasher().hash(search.zone, search.path);
+            search.matched.push(pair);
+            let steps = [pair.any(), pair];
+            for step in steps.iter().skip((pair == pair.any()).into()) {
+                step.write(&mut search.path);
+                let hash = self.hasher().hash(search.zone, &search.path);
                 let group = search.path.get(search.root..).unwrap_or_default();
-                let limit = self.at_node(hash, (search.zone, search.overridden, group));
-                search.found.extend(limit.map(|limit| (limit, false)));
+                if let Some(at) = self.at_node(hash, (search.zone, search.overridden, group)) {
+                    self.add_found(search, at);
+                }
                 if self.is_inner(hash) {
                     self.step(search, later);
                 }
                 search.path.truncate(len);
             }
-            pairs = later;
+            search.matched.pop();
+        }
+    }
+
+    /// Adds the limit that a search has reached, and those of its overrides that apply.
+    fn add_found<'r>(&'r self, search: &mut GroupSearch<'_, 'r>, at: Ref<Limit>) {
+        let (limit, own) = (self.table.at(at), search.found.len());
+        search.found.push(Applying {
+            limit,
+            counter: Key::counter(&limit.name, search.matched.iter().copied()),
+            is_replaced: false,
+        });
+        if self.overrides.contains_key(&at.raw()) {
+            self.search((search.zone, Some(&limit.name)), search.pairs, search.found);
+            if let Some([overridden, _, ..]) = search.found.get_mut(own..) {
+                overridden.is_replaced = true;
+            }
         }
     }
 
@@ -272,7 +297,7 @@ impl Rules {
         let listed: usize = self.overrides.values().map(BTreeSet::len).sum();
         let are_listed = listed == all().filter_map(Limit::overrides).count();
         must(are_listed, "a limit knows its overrides")?;
-        let steps: usize = all().map(|limit| limit.group.raw().count()).sum();
+        let steps: usize = all().map(|limit| limit.group.raw().skip(1).count()).sum();
         let counted: u32 = self.inner.iter().map(|(_, count)| count).sum();
         let are_counted = usize::try_from(counted) == Ok(steps);
         must(are_counted, "the nodes that lead to a limit are counted")?;

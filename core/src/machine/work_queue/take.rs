@@ -2,8 +2,7 @@
 
 use crate::machine::command::Mode;
 use crate::machine::key::{
-    Key, KeyError, KeyKind, QUEUE_NAME, SELECTOR_NAME, TAKE_NAME, TOLERATES_NAME, Value,
-    check_name, text_in,
+    Key, KeyError, KeyKind, QUEUE_NAME, SELECTOR_NAME, TAKE_NAME, TOLERATES_NAME, Value, check_name,
 };
 use crate::machine::parts::Parts;
 use crate::machine::selector::Selector;
@@ -80,34 +79,65 @@ pub(in crate::machine) struct Take {
     pub(super) tolerates: Tags,
 }
 
-impl Take {
-    /// Reads the key of a lock for which workers wait. `None` if it is not valid.
-    pub(in crate::machine) fn of(key: &Key) -> Option<Self> {
-        let selector = match key.value(SELECTOR_NAME) {
+/// The pairs of a worker's key, unchecked.
+#[derive(Default)]
+pub(super) struct TakePairs<'a> {
+    pub(super) queue: &'a str,
+    order: &'a str,
+    selector: Option<RawPair<'a>>,
+    tolerates: Option<RawPair<'a>>,
+    has_others: bool,
+}
+
+impl<'a> TakePairs<'a> {
+    pub(super) fn of(key: &'a Key) -> Self {
+        let mut own = Self::default();
+        for pair in RawPair::all(key.as_bytes()) {
+            match pair.name {
+                name if name == QUEUE_NAME.as_bytes() => own.queue = pair.as_text(),
+                name if name == TAKE_NAME.as_bytes() => own.order = pair.as_text(),
+                name if name == SELECTOR_NAME.as_bytes() => own.selector = Some(pair),
+                name if name == TOLERATES_NAME.as_bytes() => own.tolerates = Some(pair),
+                _ => own.has_others = true,
+            }
+        }
+        own
+    }
+
+    /// `None` if a value is not valid.
+    pub(super) fn parse(&self) -> Option<Take> {
+        let selector = match self.selector.map(RawPair::decode) {
             Some(Value::String(text)) => Some(Selector::parse(&text).ok()?),
             other => other.map_or(Some(None), |_| None)?,
         };
-        let tolerates = match key.value(TOLERATES_NAME) {
+        let tolerates = match self.tolerates.map(RawPair::decode) {
             Some(Value::Bytes(bytes)) => Tags::parse(bytes.into()).ok()?,
             other => other.map_or(Some(Tags::NONE), |_| None)?,
         };
-        Some(Self {
-            order: ChannelOrder::named(text_in(key.as_bytes(), TAKE_NAME))?,
+        Some(Take {
+            order: ChannelOrder::named(self.order)?,
             selector,
             tolerates,
         })
     }
+}
+
+impl Take {
+    /// Reads the key of a lock for which workers wait. `None` if it is not valid.
+    pub(in crate::machine) fn of(key: &Key) -> Option<Self> {
+        TakePairs::of(key).parse()
+    }
 
     /// Checks the key that a worker claims.
     pub(in crate::machine) fn check(key: &Key) -> Result<(), &'static str> {
-        let names = [QUEUE_NAME, SELECTOR_NAME, TAKE_NAME].map(str::as_bytes);
-        if !RawPair::all(key.as_bytes()).all(|pair| names.contains(&pair.name)) {
+        let pairs = TakePairs::of(key);
+        if pairs.has_others || pairs.tolerates.is_some() {
             return Err(
                 "a claim for an item has the pairs _queue, _take and _selector, and no others",
             );
         }
-        check_name(key.queue())?;
+        check_name(pairs.queue)?;
         let what = "a claim for an item needs a known order in _take, and a valid selector";
-        Self::of(key).map(drop).ok_or(what)
+        pairs.parse().map(drop).ok_or(what)
     }
 }

@@ -4,6 +4,7 @@
 //! index for each selector would cost every push, so the work of searches is bounded by the entry's
 //! budget instead.
 
+use super::take::TakePairs;
 use super::{ChannelOrder, Item, ItemState, Take};
 use crate::hash::hash64_after;
 use crate::ids::ZoneId;
@@ -11,7 +12,8 @@ use crate::machine::Machine;
 use crate::machine::answer::Event;
 use crate::machine::audit::{Checked, must};
 use crate::machine::command::Mode;
-use crate::machine::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, TAKE_NAME, text_in};
+use crate::machine::indirect::Resolved;
+use crate::machine::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, text_in};
 use crate::machine::parts::Part;
 use crate::machine::queue_key::QueueKey;
 use crate::machine::state::Lock;
@@ -84,9 +86,10 @@ impl Machine {
         (zone, workers): (ZoneId, &Key),
         queue_key: QueueKey,
         passed: &mut usize,
-    ) -> Option<Vec<Part>> {
-        let queue = self.items.queue(zone, workers.queue());
-        let (queue, take) = (queue.filter(|it| it.ready() > 0)?, Take::of(workers)?);
+    ) -> Option<Resolved> {
+        let pairs = TakePairs::of(workers);
+        let queue = self.items.queue(zone, pairs.queue);
+        let (queue, take) = (queue.filter(|it| it.ready() > 0)?, pairs.parse()?);
         let fence = self.zones.get(&zone).map_or(0, |zone| zone.fence.get());
         let random = hash64_after(fence, &self.stamp.as_nanos().to_le_bytes());
         let ready = self.items.ready(queue, take.order, random);
@@ -105,7 +108,10 @@ impl Machine {
             parts.push(Part { key, mode });
             let mut stopping = parts.iter();
             match stopping.find(|part| !self.is_free_for(zone, queue_key, part)) {
-                None => return Some(parts),
+                None => {
+                    let turn = (take.order == ChannelOrder::RoundRobin).then(|| channel.clone());
+                    return Some(Resolved::free(parts, turn));
+                }
                 Some(counter) if self.stops_whole_queue(zone, &counter.key) => return None,
                 Some(_) => {}
             }
@@ -122,17 +128,6 @@ impl Machine {
             let mut names = limit.group.raw().map(|pair| pair.name);
             names.all(|name| name == QUEUE_NAME.as_bytes()) && !self.rules.has_overrides(limit)
         })
-    }
-
-    /// Moves the round robin on, if the worker that gets these locks asked for that order.
-    pub(in crate::machine) fn note_turn(&mut self, zone: ZoneId, workers: &Key, parts: &[Part]) {
-        let order = text_in(workers.as_bytes(), TAKE_NAME);
-        let mut channels = parts.iter().filter(|it| it.key.kind() == KeyKind::Channel);
-        if order == ChannelOrder::RoundRobin.name()
-            && let Some(channel) = channels.next()
-        {
-            self.items.pass(zone, &channel.key);
-        }
     }
 
     /// Serves the workers that accept a channel, after its items or its taints have changed.

@@ -150,19 +150,20 @@ impl Log {
 
     /// Microseconds of one acquire and one release among `others` held locks, in entries of 64.
     fn cycle_us(&mut self, others: u64) -> f64 {
-        self.cycle_of(|number| acquire(others + number % others, LEASE))
+        let [acquire, release] = self.cycles_us(CYCLES, |number| beside(others, number));
+        acquire + release
     }
 
-    /// Microseconds of one of these claims and its release, in entries of 64.
-    fn cycle_of(&mut self, claim: impl Fn(u64) -> Operation) -> f64 {
-        let mut spent = Duration::ZERO;
+    /// Microseconds of one of these claims, and of its release, in entries of 64.
+    fn cycles_us(&mut self, cycles: u64, claim: impl Fn(u64) -> Operation) -> [f64; 2] {
+        let mut spent = [Duration::ZERO; 2];
         let mut number = 0;
-        for _ in 0..CYCLES / BATCH as u64 {
+        for _ in 0..cycles / BATCH as u64 {
             for _ in 0..BATCH {
                 number += 7919;
                 self.push(Client::None, claim(number));
             }
-            spent += self.flush();
+            spent[0] += self.flush();
             let granted: Vec<(Key, Fence)> = self.events.iter().filter_map(granted).collect();
             assert_eq!(granted.len(), BATCH, "each claim is granted");
             for (key, fence) in granted {
@@ -175,9 +176,9 @@ impl Log {
                     },
                 );
             }
-            spent += self.flush();
+            spent[1] += self.flush();
         }
-        spent.as_secs_f64() * 1e6 / (CYCLES as f64)
+        spent.map(|spent| spent.as_secs_f64() * 1e6 / cycles as f64)
     }
 }
 
@@ -202,6 +203,11 @@ fn granted(event: &Event) -> Option<(Key, Fence)> {
 fn acquire(number: u64, life: Life) -> Operation {
     let key = Key::from_path(&format!("jobs/nightly/{number:07}")).expect("a path");
     claim(Parts::one(key, Mode::Exclusive), life)
+}
+
+/// A claim for a lock that is none of the first `others`.
+fn beside(others: u64, number: u64) -> Operation {
+    acquire(others + number % others, LEASE)
 }
 
 fn claim(parts: Parts, life: Life) -> Operation {

@@ -1,6 +1,9 @@
 //! Measures limits and work queues beside plain locks: `cargo scale --work`.
+//!
+//! All measurements take turns, and the best round of each counts, because the speed of a shared
+//! machine changes within seconds.
 
-use super::{BATCH, CYCLES, FEW_LOCKS, LEASE, Log, claim, granted};
+use super::{BATCH, FEW_LOCKS, LEASE, Log, beside, claim, granted};
 use bytes::Bytes;
 use std::time::Duration;
 use tenure_core::machine::answer::{Answer, Event};
@@ -13,7 +16,11 @@ const LIMITS: u64 = 10_000;
 const CHANNELS: u64 = 10_000;
 /// The pairs of each claim for limits, however many limits apply to it.
 const PAIRS: u64 = 8;
+const APPLYING: [u64; 4] = [0, 1, 3, PAIRS];
 const QUEUE: &str = "deploys";
+const ROUNDS: u64 = 50;
+/// The repetitions in one round.
+const CYCLES: u64 = 4096;
 
 impl Log {
     /// Applies these commands in entries of 64, and returns the time. None may be refused.
@@ -76,36 +83,64 @@ fn push(number: u64) -> Operation {
 }
 
 /// Microseconds to push an item, to take one, and to report it as done, among ready channels.
-fn item_us() -> [f64; 3] {
-    let mut log = Log::new();
-    log.run((0..CHANNELS).map(push));
+fn item_us(log: &mut Log, round: u64) -> [f64; 3] {
     let next = Parts::next_item(QUEUE, None, ChannelOrder::Oldest).expect("a queue");
     let mut spent = [Duration::ZERO; 3];
-    for first in (CHANNELS..CHANNELS + CYCLES).step_by(BATCH) {
+    let pushed = CHANNELS + round * CYCLES;
+    for first in (pushed..pushed + CYCLES).step_by(BATCH) {
         spent[0] += log.run((first..).take(BATCH).map(push));
         spent[1] += log.run((0..BATCH).map(|_| claim(next.clone(), LEASE)));
         let taken: Vec<_> = log.events.iter().filter_map(granted).collect();
+        assert_eq!(taken.len(), BATCH, "each worker gets an item");
         let done = |(key, fence)| Operation::Complete { key, fence };
         spent[2] += log.run(taken.into_iter().map(done));
     }
     spent.map(|spent| spent.as_secs_f64() * 1e6 / CYCLES as f64)
 }
 
+fn keep_best<const N: usize>(best: &mut [f64; N], times: [f64; N]) {
+    for (best, time) in best.iter_mut().zip(times) {
+        *best = best.min(time);
+    }
+}
+
 /// Prints the times.
 pub(crate) fn run() {
-    let mut log = Log::new();
-    log.fill(FEW_LOCKS, LEASE, None);
-    let lock = log.cycle_us(FEW_LOCKS);
-    println!("acquire and release a lock, among {FEW_LOCKS} held: {lock:.2} us");
-    log.run((0..LIMITS).map(limit));
-    println!("acquire and release with {PAIRS} pairs, among {LIMITS} limits:");
-    for applying in [0, 1, 3, PAIRS] {
-        let time = log.cycle_of(|number| limited(number, applying));
-        println!("  {applying} apply: {time:.2} us");
+    let [mut locks, mut limits, mut items] = [(); 3].map(|()| Log::new());
+    locks.fill(FEW_LOCKS, LEASE, None);
+    limits.fill(FEW_LOCKS, LEASE, None);
+    limits.run((0..LIMITS).map(limit));
+    items.run((0..CHANNELS).map(push));
+    let (mut lock, mut item) = ([f64::MAX; 2], [f64::MAX; 3]);
+    let mut claims = APPLYING.map(|_| [f64::MAX; 2]);
+    for round in 0..ROUNDS {
+        let times = locks.cycles_us(CYCLES, |number| beside(FEW_LOCKS, number));
+        keep_best(&mut lock, times);
+        for (best, applying) in claims.iter_mut().zip(APPLYING) {
+            let times = limits.cycles_us(CYCLES, |number| limited(number, applying));
+            keep_best(best, times);
+        }
+        keep_best(&mut item, item_us(&mut items, round));
     }
-    let [push, take, done] = item_us();
-    let cycles = (push + take + done) / lock;
+    let ([acquire, release], [push, take, done]) = (lock, item);
+    let cycle = acquire + release;
     println!(
-        "an item among {CHANNELS} channels: push {push:.2} us, take {take:.2} us, done {done:.2} us; together {cycles:.2} times a lock"
+        "a lock among {FEW_LOCKS} held: acquire {acquire:.2} us, release {release:.2} us, a cycle {cycle:.2} us"
     );
+    println!("a claim with {PAIRS} pairs among {LIMITS} limits:");
+    let [[bare_acquire, bare_release], ..] = claims;
+    for ([acquire, release], applying) in claims.into_iter().zip(APPLYING) {
+        print!("  {applying} apply: acquire {acquire:.2} us, release {release:.2} us");
+        if applying > 0 {
+            let more = [acquire - bare_acquire, release - bare_release];
+            let [acquire, release] = more.map(|more| more / applying as f64);
+            print!("; for each limit {acquire:.2} us and {release:.2} us");
+        }
+        println!();
+    }
+    let (taken, ended) = ((push + take) / cycle, (push + take + done) / cycle);
+    println!(
+        "an item among {CHANNELS} channels: push {push:.2} us, take {take:.2} us, done {done:.2} us"
+    );
+    println!("  push and take {taken:.2} cycles, with done {ended:.2}");
 }
