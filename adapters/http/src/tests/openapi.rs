@@ -10,6 +10,8 @@ use crate::routes::{OPERATIONS, find};
 use axum::http::{Method, StatusCode, Uri};
 use serde_json::Value;
 use std::collections::BTreeMap;
+use tenure_core::ids::SnapshotId;
+use tenure_core::node::output::Reply;
 
 /// Whether a path is for people, or part of the documentation.
 fn is_page(path: &str) -> bool {
@@ -160,8 +162,13 @@ async fn world_of_examples() -> (World, BTreeMap<&'static str, String>) {
 fn every_example_does_what_it_says() {
     test(async {
         for operation in OPERATIONS {
-            let (world, mut given) = world_of_examples().await;
+            let (mut world, mut given) = world_of_examples().await;
             match operation.id {
+                // The server of the examples has no disk.
+                "saveSnapshot" => {
+                    let id = SnapshotId::default();
+                    world = World::scripted(vec![vec![Reply::Snapshot { id }]]).await;
+                }
                 "acquireLock" => drop(given.insert("lock", "deploy/eu".to_owned())),
                 "addUser" => drop(given.insert("user", "ann".to_owned())),
                 "approveMember" => drop(given.insert("member", "2".to_owned())),

@@ -2,6 +2,7 @@
 
 use super::openapi::is_documented;
 use crate::context::{AppState, WAIT_MARGIN};
+use crate::handlers::snapshot::BINARY;
 use crate::gateway::Gateway;
 use crate::keyring::{Keyring, Keyrings};
 use crate::metrics::HttpMetrics;
@@ -38,6 +39,9 @@ use tenure_rt::net::Dialer;
 use tenure_rt::tls::Given;
 use tenure_rt::{block_on, clock, spawn};
 use tower::ServiceExt;
+
+/// A file that stands for each snapshot. The server does not look into it.
+const SNAPSHOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml");
 
 /// Keeps entries in memory, for the node to load them again.
 #[derive(Default)]
@@ -218,7 +222,7 @@ impl World {
         drop(spawn(host.run()));
         let (gateway, _) = Gateway::open(&sender).await.expect("the host runs");
         let state = AppState {
-            snapshot_path: Box::new(|id| id.to_string().into()),
+            snapshot_path: Box::new(|_| SNAPSHOT.into()),
             gateway: Arc::clone(&gateway),
             config: published,
             genesis,
@@ -270,10 +274,15 @@ impl World {
         let bytes = to_bytes(body, 1 << 24)
             .await
             .expect("the body is in memory");
+        let text = if head.headers.get("content-type").is_some_and(|it| it == BINARY) {
+            String::from_utf8_lossy(&bytes).into_owned()
+        } else {
+            String::from_utf8(bytes.to_vec()).expect("answers are UTF-8")
+        };
         let got = Got {
             status: head.status,
             headers: head.headers,
-            text: String::from_utf8(bytes.to_vec()).expect("answers are UTF-8"),
+            text,
         };
         is_documented(&method, &uri, &got);
         got
