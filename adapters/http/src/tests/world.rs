@@ -2,8 +2,8 @@
 
 use super::openapi::is_documented;
 use crate::context::{AppState, WAIT_MARGIN};
-use crate::handlers::snapshot::BINARY;
 use crate::gateway::Gateway;
+use crate::handlers::snapshot::BINARY;
 use crate::keyring::{Keyring, Keyrings};
 use crate::metrics::HttpMetrics;
 use crate::pages::Pages;
@@ -274,7 +274,11 @@ impl World {
         let bytes = to_bytes(body, 1 << 24)
             .await
             .expect("the body is in memory");
-        let text = if head.headers.get("content-type").is_some_and(|it| it == BINARY) {
+        let text = if head
+            .headers
+            .get("content-type")
+            .is_some_and(|it| it == BINARY)
+        {
             String::from_utf8_lossy(&bytes).into_owned()
         } else {
             String::from_utf8(bytes.to_vec()).expect("answers are UTF-8")

@@ -12,7 +12,7 @@
 
 use super::{Key, KeyError, PAIR_PREFIX, PATH_NAME, Value, text};
 use crate::limits::{LIMIT_NAME_BYTES_MAX, PAIRS_BYTES_MAX};
-use crate::pairs::{QUEUE_NAME, RawPair, STRING};
+use crate::pairs::{QUEUE_NAME, RawPair};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -91,7 +91,7 @@ pub(crate) fn stands_alone(name: &[u8]) -> bool {
 /// Whether the first pair of these bytes has this name. `00 ff` would be a zero within a longer name.
 #[inline]
 fn begins_with(pairs: &[u8], name: &str) -> bool {
-    matches!(pairs.strip_prefix(name.as_bytes()), Some([0, ..0xff, ..]))
+    matches!(pairs.strip_prefix(name.as_bytes()), Some([0, ..=0xfe, ..]))
 }
 
 /// Whether the pair of a key stands alone.
