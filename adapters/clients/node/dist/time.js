@@ -10,7 +10,7 @@ export function millis(name, duration) {
         sum += Number(count) * (UNITS[unit] ?? NaN);
         return "";
     });
-    if (text !== "" && rest === "")
+    if (text === "0" || (text !== "" && rest === ""))
         return sum;
     throw new RangeError(`${name} is "${duration}": give a number of milliseconds, or text with units, such as "1m30s"`);
 }

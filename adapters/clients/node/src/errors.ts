@@ -41,7 +41,7 @@ export class Unavailable extends TenureError {
 
 /** The error for a server's refusal. */
 export function refusal(problem: ProblemBody): TenureError {
-    const isBusy = ["held", "limited", "wait-timeout", "no-item"].includes(problem.code);
+    const isBusy = ["held", "limited", "wait-timeout", "no-item", "cancelled"].includes(problem.code);
     const field = problem.field ? `${problem.field}: ` : "";
     const message = `${field}${problem.detail} (${problem.code})`;
     return new (isBusy ? NotAcquired : TenureError)(problem.code, message, { problem });

@@ -41,7 +41,7 @@ export function settingsOf(options: ClientOptions, env: Record<string, string | 
         throw new TypeError(
             `a client has no option "${misspelt}": it takes { urls, apiKey, ca, zone, holder, patience }`,
         );
-    const authority = authorityOf(ca ?? bare(env["TENURE_CA"]));
+    const authority = authorityOf(ca || bare(env["TENURE_CA"]));
     const named = urls ?? bare(env["TENURE_URLS"]);
     const native = named === undefined ? bare(env["TENURE_ENDPOINTS"]) : undefined;
     const addresses = String(named ?? native ?? DEVELOPMENT)
@@ -70,6 +70,8 @@ function urlOf(address: string, hasAuthority: boolean, isNative: boolean): URL {
         throw new TypeError(`"${address}" is not the address of a server, such as https://10.0.0.1:7600`);
     }
     const url = new URL(text);
+    if (hasAuthority && url.protocol === "http:")
+        throw new TypeError(`"${address}" has no TLS, but a ca is given: write https://`);
     if (hasScheme) return url;
     const port = /:(\d+)(\/|$)/.exec(address)?.[1];
     const isLoopback = /^(localhost|127(\.\d+){3}|\[::1\])$/.test(url.hostname);

@@ -13,7 +13,7 @@ export function millis(name: string, duration: Duration): number {
         sum += Number(count) * (UNITS[unit] ?? NaN);
         return "";
     });
-    if (text !== "" && rest === "") return sum;
+    if (text === "0" || (text !== "" && rest === "")) return sum;
     throw new RangeError(
         `${name} is "${duration}": give a number of milliseconds, or text with units, such as "1m30s"`,
     );

@@ -16,7 +16,7 @@ async function ask(method: string, path: string) {
 test("a block holds its lock, and gives it back however it ends", async () => {
     const name = randomUUID();
     const fence = await client.withLock(name, { ttl: " 1M 30s" }, async (lock) => {
-        await assert.rejects(client.lock(name, { wait: 0 }), NotAcquired);
+        await assert.rejects(client.lock(name, { wait: "0" }), NotAcquired);
         return lock.fence;
     });
     assert(Number.isSafeInteger(fence));
@@ -89,6 +89,7 @@ test("a mistake in the options is named", async () => {
     assert.throws(() => new Client({ urls: "ftp://a" }), /not the address/);
     assert.throws(() => new Client({ apiKey: "secret" }), /tnr_/);
     assert.throws(() => new Client({ ca: Buffer.from("text") }), /no PEM/);
+    assert.throws(() => new Client({ urls: "http://a", ca: "-----BEGIN CERTIFICATE-----" }), /has no TLS/);
 });
 
 test("addresses come from the options, the environment, or the development servers", (t) => {
@@ -98,7 +99,7 @@ test("addresses come from the options, the environment, or the development serve
         process.env = variables;
         return new Client(options).urls.join(" ");
     };
-    assert.equal(urls({}), "http://127.0.0.1:7600/ http://127.0.0.1:7610/ http://127.0.0.1:7620/");
+    assert.equal(urls({}, { ca: "" }), "http://127.0.0.1:7600/ http://127.0.0.1:7610/ http://127.0.0.1:7620/");
     assert.equal(urls({ TENURE_ENDPOINTS: '"one:7601, [::1]:7611"\r' }), "https://one:7600/ http://[::1]:7610/");
     assert.equal(
         urls({ TENURE_ENDPOINTS: "one:7601", TENURE_URLS: "two,HTTP://three/a" }),

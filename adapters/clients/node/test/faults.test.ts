@@ -92,6 +92,11 @@ test("a quota is final", async (t) => {
     await assert.rejects(new Client({ urls }).lock("a"), { code: "quota" });
 });
 
+test("a wait that an operator ends is not acquired", async (t) => {
+    const { urls } = await mock(t, () => problem(409, "cancelled"));
+    await assert.rejects(new Client({ urls }).lock("a"), { name: "NotAcquired", code: "cancelled" });
+});
+
 test("the time of a wait uses up no patience", async (t) => {
     const suspend = suspender(t);
     const { urls } = await mock(t, ({ response }, count) => {

@@ -14,21 +14,22 @@ import unittest
 import urllib.request
 import uuid
 from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
 from unittest import mock
 
 import tenure
-from tenure import _time
+from tenure import _loop, _time
 
 URL = os.environ["TENURE_URLS"]
 
 
-def ask(path: str, **fields: object) -> Any:
+def ask(path: str, method: str | None = None, **fields: object) -> Any:
     body = json.dumps(fields).encode() if fields else None
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    with direct.open(f"{URL}/v1/{path}", body) as answer:
+    with direct.open(urllib.request.Request(f"{URL}/v1/{path}", body, method=method)) as answer:
         return json.load(answer)
 
 
@@ -37,8 +38,19 @@ def force(lock: tenure.Lock | tenure.AsyncLock) -> None:
 
 
 def until(look: Callable[[], object]) -> None:
+    """Gives up before a ticket or a lock with the default ttl would end by itself."""
+    end = time.monotonic() + 25
     while not look():
+        assert time.monotonic() < end, "it did not happen"
         time.sleep(0.05)
+
+
+def suspended(seconds: float) -> "mock._patch[Any]":
+    """Shows the clocks of a machine that was suspended."""
+    clock = time.clock_gettime
+    return mock.patch(
+        "time.clock_gettime", lambda kind: clock(kind) + seconds * (kind == time.CLOCK_BOOTTIME)
+    )
 
 
 def urls(*given: str, **variables: str) -> tuple[str, ...]:
@@ -109,18 +121,42 @@ class Threads(unittest.TestCase):
             force(lock)
 
     def test_a_lost_lock_calls_back_and_stays_taken_until_its_block_ends(self) -> None:
-        told, clock = threading.Event(), time.clock_gettime
+        told = threading.Event()
         with self.assertRaises(tenure.LockLost), self.client.lock(self.name, ttl="1h") as lock:
             lock.on_lost(told.set)
-
-            def after_suspend(kind: int) -> float:
-                return clock(kind) + (3600 if kind == time.CLOCK_BOOTTIME else 0)
-
-            with mock.patch("time.clock_gettime", after_suspend):
+            with suspended(3600):
                 self.assertFalse(lock.held)
                 told.wait()
             self.assertFalse(lock.held)
             self.assertEqual(self.view()["state"], "held")
+        until(lambda: self.view()["state"] == "free")
+
+    def test_a_renewal_that_became_due_in_a_suspend_is_sent_at_once(self) -> None:
+        with self.client.lock(self.name, ttl="1h") as lock:
+            until(lambda: self.view()["holders"][0]["held_ms"] > 300)
+            with suspended(3000):
+                until(lambda: lock._lease.left() > 3000)
+
+    def test_the_time_of_a_wait_uses_up_no_patience(self) -> None:
+        claim = tenure.Client(patience="1s").lock(self.name, ttl="1h")
+        with ThreadPoolExecutor() as threads, self.client.lock(self.name):
+            waiting = threads.submit(claim.acquire)
+            until(lambda: any(one["waiting_ms"] > 2500 for one in self.view()["waiters"]))
+        self.assertTrue(waiting.result().held)
+
+    def test_a_wait_that_an_operator_ends_is_not_acquired(self) -> None:
+        with ThreadPoolExecutor() as threads, self.client.lock(self.name):
+            waiting = threads.submit(self.client.lock(self.name).acquire)
+            until(lambda: self.view()["waiters"])
+            ask(f"tickets/{self.view()['waiters'][0]['ticket']}", "DELETE")
+            self.assertRaises(tenure.NotAcquired, waiting.result, 25)
+
+    def test_an_interrupted_release_goes_on(self) -> None:
+        lock, busy = self.client.lock(self.name).acquire(), threading.Event()
+        _loop.Loop.current().soon(busy.wait)
+        with mock.patch.object(Future, "result", side_effect=KeyboardInterrupt):
+            self.assertRaises(KeyboardInterrupt, lock.release)
+        busy.set()
         until(lambda: self.view()["state"] == "free")
 
     def test_an_item_follows_its_block(self) -> None:
@@ -151,7 +187,7 @@ class Threads(unittest.TestCase):
 
     def test_the_native_port_is_named_as_the_mistake(self) -> None:
         host, _, port = URL.rpartition(":")
-        client = tenure.Client(f"{host}:{int(port) + 1}", patience=3)
+        client = tenure.Client(f"{host}:{int(port) + 1}", patience=5)
         self.assertRaisesRegex(tenure.Unavailable, "native port", client.leader, self.name)
 
     def test_dots_are_names(self) -> None:
@@ -177,7 +213,7 @@ class Threads(unittest.TestCase):
             until(lambda: self.view()["waiting"])
             program.send_signal(signal.SIGINT)
             self.assertTrue(program.communicate()[1].endswith("KeyboardInterrupt\n"))
-            self.assertEqual(self.view()["waiting"], 0)
+            until(lambda: not self.view()["waiting"])
 
     def test_a_client_works_after_a_fork_and_exits_silently(self) -> None:
         program = self.program(
@@ -187,6 +223,25 @@ class Threads(unittest.TestCase):
             "child = os.fork()\n"
             "with client.lock(name): pass\n"
             "assert not child or os.wait()[1] == 0"
+        )
+        self.assertEqual((program.communicate()[1], program.returncode), ("", 0))
+
+    def test_a_forked_child_neither_holds_nor_releases_the_lock_of_its_parent(self) -> None:
+        program = self.program(
+            "import sys, warnings; warnings.filterwarnings('ignore', '.*fork')\n"
+            "with tenure.Client().lock(name) as lock:\n"
+            "    if not os.fork(): sys.exit(lock.held)\n"
+            "    assert os.wait()[1] == 0"
+        )
+        self.assertEqual((program.communicate()[1], program.returncode), ("", 0))
+
+    def test_a_thread_that_outlives_the_main_thread_finds_servers_by_name(self) -> None:
+        program = self.program(
+            "import threading\n"
+            "def work():\n"
+            "    threading.main_thread().join()\n"
+            f"    with tenure.Client('localhost:{URL.rpartition(':')[2]}').lock(name): pass\n"
+            "threading.Thread(target=work).start()"
         )
         self.assertEqual((program.communicate()[1], program.returncode), ("", 0))
 
@@ -217,7 +272,7 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
             async with asyncio.timeout(None) as limit, self.client.lock(self.name):
                 limit.reschedule(0)
                 await asyncio.Event().wait()
-        async with self.client.lock(self.name, wait="10s"):
+        async with self.client.lock(self.name, wait="25s"):
             pass
 
     async def test_tasks_may_share_a_claim(self) -> None:

@@ -30,7 +30,7 @@ class Unavailable(TenureError):
 def refusal(problem: ProblemBody) -> TenureError:
     """The exception for a server's error."""
     code, detail = problem["code"], problem["detail"]
-    if code in ("held", "limited", "wait-timeout", "no-item"):
+    if code in ("held", "limited", "wait-timeout", "no-item", "cancelled"):
         return NotAcquired(code, detail)
     if code == "not-held":
         return LockLost("lost", detail)

@@ -142,23 +142,24 @@ class Servers:
         renewal, and a waiting claim is never without a connection.
         """
         patience = min(self._patience, _KEY_LASTS) if request.key else self._patience
-        began = hopeful = now()
+        end = last = now() + request.wait + patience
         turn, silence, pause = self._best, request.silence, 0.01
         attempts: dict[asyncio.Task[Answer | _Undecided], int] = {}
         failures: dict[int, _Undecided] = {}
         try:
-            while (left := min(hopeful, began + request.wait) + patience - now()) > 0:
+            while now() < end:
                 if len(attempts) == _ATTEMPTS_OPEN:
                     oldest = next(iter(attempts))
                     oldest.cancel()
                     del attempts[oldest]
                 attempts[asyncio.create_task(self._attempt(self.urls[turn], request))] = turn
                 turn = (turn + 1) % len(self.urls)
+                limit = min(silence, last - now())
                 ended, _ = await asyncio.wait(
-                    attempts, timeout=min(silence, left), return_when=asyncio.FIRST_COMPLETED
+                    attempts, timeout=limit, return_when=asyncio.FIRST_COMPLETED
                 )
-                if not ended and request.wait and silence < left:
-                    hopeful, silence = now(), min(silence * 2, _SILENCE_MAX)
+                if not ended and request.wait:  # the request may be waiting there
+                    end, silence = last, min(silence * 2, _SILENCE_MAX)
                 rest = 0.0
                 for attempt in ended:
                     server, outcome = attempts.pop(attempt), attempt.result()
@@ -168,6 +169,7 @@ class Servers:
                             raise refusal(outcome.body)
                         return outcome
                     failures[server] = outcome
+                    end = min(end, now() + patience)
                     rest = max(pause, outcome.pause)
                     pause = min(pause * 2, _PAUSE_MAX, silence / 4)
                 if sum(failure.is_untrusted for failure in failures.values()) == len(self.urls):

@@ -1,6 +1,7 @@
 """Renews a grant, and knows until when its holder may rely on it."""
 
 import asyncio
+import os
 import threading
 from collections.abc import Callable
 
@@ -24,6 +25,7 @@ class Lease:
         self.grant = grant
         self.revoked = False
         self.is_ended = False
+        self._pid = os.getpid()
         self._servers = servers
         self._path = grant.get("location") or path
         self._ttl = (grant["ttl_ms"] or 0) / 1000
@@ -42,11 +44,18 @@ class Lease:
         """The time until the loss, unless a renewal is answered before."""
         return self._until - now()
 
+    def is_inherited(self) -> bool:
+        """Whether this process is a fork of the holder, which may release the lock unnoticed."""
+        return self._pid != os.getpid()
+
     def loss(self) -> LockLost | None:
         """The loss, if there was one before the holder ended the lease. It is final."""
-        with self._mutex:
-            if self._loss is None and not self.is_ended and self.left() <= 0:
-                self._loss = "an operator revoked it" if self.revoked else "it was not renewed"
+        if self.is_inherited():
+            self._loss = "after a fork only the parent holds it"
+        else:
+            with self._mutex:
+                if self._loss is None and not self.is_ended and self.left() <= 0:
+                    self._loss = "an operator revoked it" if self.revoked else "it was not renewed"
         if self._loss is None:
             return None
         return LockLost("lost", f"lost the lock {self.grant['lock']}: {self._loss}")
@@ -87,7 +96,8 @@ class Lease:
 
     async def _keep(self) -> None:
         while True:
-            await asyncio.sleep(self._sent + self._ttl / 3 - now())
+            while (pause := self._sent + self._ttl / 3 - now()) > 0:
+                await asyncio.sleep(min(pause, LOOK_EVERY))
             try:
                 answer = await self._renew()
             except Unavailable:

@@ -5,7 +5,7 @@ import atexit
 import os
 import threading
 from collections.abc import Callable, Coroutine
-from concurrent.futures import Future
+from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any, Generic, TypeVar
 
 from ._http import Pool
@@ -16,6 +16,23 @@ Result = TypeVar("Result")
 _loops: "dict[int, Loop]" = {}
 
 
+class _Lookups(ThreadPoolExecutor):
+    """Resolves host names. Python's own pool refuses work once the main thread has ended."""
+
+    def submit(self, work: Callable[..., Result], /, *args: Any, **named: Any) -> Future[Result]:
+        future: Future[Result] = Future()
+
+        def run() -> None:
+            try:
+                future.set_result(work(*args, **named))
+            except Exception as error:
+                future.set_exception(error)
+
+        future.set_running_or_notify_cancel()
+        threading.Thread(target=run, name="tenure-lookup", daemon=True).start()
+        return future
+
+
 class Loop:
     """The loop of one process, with the connections that all its clients for threads share."""
 
@@ -23,6 +40,7 @@ class Loop:
         self.pool = Pool()
         self._pid = os.getpid()
         self._loop = asyncio.new_event_loop()
+        self._loop.set_default_executor(_Lookups())
         threading.Thread(target=self._loop.run_forever, name="tenure", daemon=True).start()
         atexit.register(self._close)
 
@@ -59,8 +77,8 @@ class Call(Generic[Result]):
         self._task.add_done_callback(self._ended.set_result)
 
     def cancel(self) -> None:
-        """Cancels the coroutine, unless it has ended."""
-        self._loop.soon(lambda: self._task.cancel())
+        """Cancels the coroutine after its first step, in which a release becomes a chore."""
+        self._loop.soon(lambda: asyncio.get_running_loop().call_soon(self._task.cancel))
 
     def result(self, undo: Callable[[Result], object] | None = None) -> Result:
         """Waits. After an interrupt, `undo` gets a result that came nevertheless."""

@@ -122,7 +122,10 @@ class Claim(Generic[Granted]):
     def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
         with self._mutex:
             lock = innermost(self._blocks, threading.get_ident())
-        lock._loop.run(leave(lock._lease, isinstance(lock, Item), error))
+        if not lock._lease.is_inherited():
+            lock._loop.run(leave(lock._lease, isinstance(lock, Item), error))
+        elif error is None:
+            lock.check()
 
 
 def _blocking(
