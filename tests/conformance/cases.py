@@ -1,7 +1,7 @@
 """The cases, which every client must pass.
 
 They run side by side, so each also meets the kills of the others. They judge by order, fences and
-the machine's monotonic clock: a slow machine makes a rival later, never a holder wrong.
+the machine's monotonic clock. A slow machine may fail a `timed` case, but never makes it `Unsafe`.
 """
 
 import asyncio
@@ -12,14 +12,11 @@ import time
 from collections.abc import Awaitable, Callable
 
 from cluster import Json, until
-from scene import LONG, Call, Refused, Scene, refused
+from scene import LONG, Call, Refused, Scene, refused, safe
 
 Case = Callable[[Scene], Awaitable[None]]
 CASES: list[Case] = []
-# A ttl that a case lets end.
-SHORT = 3000
-# A ttl that must last through the kills, by renewals.
-RENEWED = 9000
+TIMED: list[Case] = []
 
 
 def case(function: Case) -> Case:
@@ -27,52 +24,67 @@ def case(function: Case) -> Case:
     return function
 
 
-async def stops_first(lock: Call, rival: Awaitable[float], by: str = "untold") -> None:
+def timed(function: Case) -> Case:
+    """A case that needs the processor in time. The runner may repeat it with longer ttls."""
+    TIMED.append(function)
+    return case(function)
+
+
+async def stops_first(lock: Call, rival: Awaitable[float], is_paused: bool = False) -> None:
     """The holder's last step of work comes before the rival has the lock."""
     granted = await rival
     lost = await lock.event()
-    assert lost[by] < granted, f"it worked {lost[by] - granted:.3f} s into the rival's time"
-    assert not await lock.is_held()
+    safe(lost["trusted"] < granted, f"it was held {lost['trusted'] - granted:.3f} s too long")
+    safe(not (await lock.then("check")).ok["held"], "it is held after its loss")
+    assert is_paused or lost["untold"] < granted, f"told {lost['untold'] - granted:.3f} s too late"
 
 
 # Time
 
 
-@case
+@timed
 async def renewals_keep_a_lock_through_kills_and_cuts(s: Scene) -> None:
-    lock = await (await s.client()).lock(s.name, RENEWED)
+    lock = await (await s.client()).lock(s.name, s.renewed)
     rival = asyncio.create_task(s.rival())
     for _ in range(3):
-        await asyncio.gather(s.storm(), asyncio.sleep(RENEWED / 2500))
-    assert await lock.is_held() and not rival.done()
+        await asyncio.gather(s.storm(), asyncio.sleep(s.renewed / 2500))
+    is_taken = rival.done()
+    assert await lock.is_held()
+    safe(not is_taken, "the rival has it too")
     await lock.then("release")
     await rival
 
 
-@case
+@timed
 async def renewals_go_around_a_silent_server(s: Scene) -> None:
     client = await s.client()
-    lock = await client.lock(s.name, RENEWED)
+    lock = await client.lock(s.name, s.renewed)
     client.network.silence(client.network.last_used)
-    await s.sees(lambda view: not view["holders"] or view["holders"][0]["held_ms"] > RENEWED)
+    view = await s.sees(
+        lambda view: not view["holders"] or view["holders"][0]["held_ms"] > s.renewed
+    )
     assert await lock.is_held()
+    safe(view["holders"], "it is held after its end")
     await lock.then("release")
 
 
-@case
+@timed
 async def a_grant_after_a_wait_longer_than_its_ttl_is_good(s: Scene) -> None:
     first = await (await s.client()).lock(s.name)
-    second = (await s.client()).lock(s.name, RENEWED, LONG)
-    await s.sees(lambda view: view["waiters"] and view["waiters"][0]["waiting_ms"] > RENEWED)
+    second = (await s.client()).lock(s.name, s.renewed, LONG)
+    await s.sees(lambda view: view["waiters"] and view["waiters"][0]["waiting_ms"] > s.renewed)
     await first.then("release")
-    assert await (await second).is_held()
+    await second
+    view = await s.view()
+    assert await second.is_held()
+    safe(view["holders"], "it is held after its end")
     await second.then("release")
 
 
-@case
+@timed
 async def a_holder_without_network_stops_first(s: Scene) -> None:
     client = await s.client()
-    lock = await client.lock(s.name, SHORT)
+    lock = await client.lock(s.name, s.short)
     client.network.silence(0, 1, 2)
     await stops_first(lock, s.rival())
     client.network.mend()
@@ -81,68 +93,64 @@ async def a_holder_without_network_stops_first(s: Scene) -> None:
     assert (await s.view())["holders"][0]["fence"] > lock.fence
 
 
-@case
+@timed
 async def a_holder_that_does_not_renew_stops_first(s: Scene) -> None:
-    lock = await (await s.client()).lock(s.name, SHORT, renew=False)
+    lock = await (await s.client()).lock(s.name, s.short, renew=False)
     await stops_first(lock, s.rival())
 
 
-@case
+@timed
 async def a_late_answer_does_not_prolong_a_lease(s: Scene) -> None:
     client = await s.client()
     client.network.withhold_answers(s.name)
-    lock = client.lock(s.name, SHORT, renew=False)
-    await s.sees(lambda view: view["holders"])
-    await asyncio.sleep(SHORT / 2000)
+    lock = client.lock(s.name, s.short, renew=False)
+    async with asyncio.timeout(s.renewed / 1000):  # a slow runner may miss the grant
+        await s.sees(lambda view: view["holders"])
+    await asyncio.sleep(s.short / 2000)
     client.network.mend()
-    try:
-        await lock
-    except Refused as error:  # on a slow machine the grant has ended, and is rightly not given out
-        assert error.code in ("over", "lost"), error
-    else:
-        await stops_first(lock, s.rival())
+    await stops_first(await lock, s.rival())
 
 
-@case
+@timed
 async def a_stopped_process_knows_at_its_first_check(s: Scene) -> None:
     client = await s.client(own_process=True)
-    lock = await client.lock(s.name, SHORT)
+    lock = await client.lock(s.name, s.short)
     client.driver.process.send_signal(signal.SIGSTOP)
     rival = asyncio.create_task(s.rival())
     await rival
     client.network.silence(0, 1, 2)
     check = lock.then("check")
     client.driver.process.send_signal(signal.SIGCONT)
-    assert not (await check).ok["held"]
-    await stops_first(lock, rival, by="trusted")
+    safe(not (await check).ok["held"], "it is held after the rival's grant")
+    await stops_first(lock, rival, is_paused=True)
 
 
-@case
+@timed
 async def a_blocked_program_knows_at_its_first_check(s: Scene) -> None:
     client = await s.client(own_process=True)
-    lock = await client.lock(s.name, SHORT)
+    lock = await client.lock(s.name, s.short)
     client.network.silence(0, 1, 2)  # another thread might renew
     rival = asyncio.create_task(s.rival())
-    assert not (await lock.then("check", block_ms=SHORT)).ok["held"]
-    await stops_first(lock, rival, by="trusted")
+    safe(not (await lock.then("check", block_ms=s.short)).ok["held"], "it is held after its ttl")
+    await stops_first(lock, rival, is_paused=True)
 
 
-@case
+@timed
 async def the_holder_of_a_revoked_lock_stops_first(s: Scene) -> None:
-    lock = await (await s.client()).lock(s.name, 2 * SHORT)
+    lock = await (await s.client()).lock(s.name, 2 * s.short)
     await s.cluster.ask(f"POST /v1/locks/{s.name}:revoke", fence=lock.fence, after="1s", reason="x")
     await stops_first(lock, s.rival())
 
 
-@case
+@timed
 async def the_holder_of_a_taken_lock_is_told_before_its_ttl_ends(s: Scene) -> None:
     began = time.monotonic()
-    lock = await (await s.client()).lock(s.name, 24_000)
+    lock = await (await s.client()).lock(s.name, 8 * s.short)
     path = f"/v1/locks/{s.name}:force-unlock"
     await s.cluster.ask(f"POST {path}", fence=lock.fence, hard=True, reason="x")
     await s.storm()
     lost = await lock.event()
-    assert began < lost["trusted"] <= lost["untold"] < began + 17
+    assert began < lost["trusted"] <= lost["untold"] < began + 6 * s.short / 1000
     assert not await lock.is_held()
 
 
@@ -183,7 +191,7 @@ async def contenders_take_turns(s: Scene) -> None:
         assert fence < later and ended < began
 
 
-@case
+@timed
 async def a_wait_ends_at_its_time(s: Scene) -> None:
     await s.rival()
     client, began = await s.client(), time.monotonic()
@@ -254,7 +262,7 @@ async def a_zone_has_its_own_locks(s: Scene) -> None:
 # Lost answers and abandoned claims
 
 
-@case
+@timed
 async def a_cancelled_wait_leaves_the_queue(s: Scene) -> None:
     await s.rival()
     waiting = (await s.client()).lock(s.name, wait_ms=LONG)
@@ -280,7 +288,7 @@ async def a_cancelled_claim_gives_back_a_grant_that_it_never_saw(s: Scene) -> No
     await s.sees(lambda view: view["state"] == "free")
 
 
-@case
+@timed
 async def a_killed_waiting_client_blocks_no_other(s: Scene) -> None:
     first = await (await s.client()).lock(s.name)
     doomed = await s.client(own_process=True)
@@ -358,11 +366,11 @@ async def a_channel_gives_its_items_in_order_until_they_are_done(s: Scene) -> No
     assert await s.items() == []
 
 
-@case
+@timed
 async def a_worker_without_network_stops_before_the_next_gets_its_item(s: Scene) -> None:
     ann, bob = await s.client(), await s.client()
     await bob.send("push", queue=s.name, data="x", channel='image="cat"')
-    item = await ann.take(s.name, SHORT)
+    item = await ann.take(s.name, s.short)
     ann.network.silence(0, 1, 2)
 
     async def rival() -> float:
@@ -393,7 +401,7 @@ async def a_limit_counts_each_value(s: Scene) -> None:
     await client.limits(web)
 
 
-@case
+@timed
 async def an_election_has_one_leader_that_others_observe(s: Scene) -> None:
     ann, bob, eve = await s.client(), await s.client(), await s.client()
     observer = await eve.send("observe", name=s.name)
@@ -412,7 +420,9 @@ async def an_election_has_one_leader_that_others_observe(s: Scene) -> None:
     await s.storm()
     await first.then("proclaim", value="ann:2")
     await observed(first, "ann:2")
-    assert not second.is_answered
+    is_second = second.is_answered
+    assert await first.is_held()
+    safe(not is_second, "both lead")
     await first.then("resign")
     await observed(await second, "bob:1")
     await second.then("resign")

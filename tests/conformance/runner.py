@@ -1,6 +1,7 @@
 """Runs the cases with each driver, and the other checks of the clients. `run` prepares it."""
 
 import asyncio
+import contextlib
 import json
 import os
 import re
@@ -10,22 +11,34 @@ import sys
 import tempfile
 import time
 import traceback
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 from pathlib import Path
 
-from cases import CASES, Case
+from cases import CASES, TIMED, Case
 from cluster import ENVIRONMENT, Cluster
-from scene import Clusters, Driver, Scene
+from scene import Clusters, Driver, Refused, Scene, Unsafe
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 PYTHON = ROOT / "adapters/clients/python"
 NODE = ROOT / "adapters/clients/node"
 # These only end a test that hangs. The first is below the ttl `LONG` of the cases.
-CASE_SECONDS = 110
+CASE_SECONDS = 150
 CHECK_SECONDS = 300
-CASES_AT_ONCE = 10
+CASES_AT_ONCE = 40
+# The factors of the ttls in the rounds of the cases.
+PACES = (1, 2, 5)
+
+
+class Again(Exception):
+    """A case is played again in the next round."""
+
+
+def may_be_slowness(case: Case, error: Exception) -> bool:
+    if isinstance(error, Refused) and error.code == "unavailable":
+        return True
+    return case in TIMED and not isinstance(error, Unsafe)
 
 
 class Run:
@@ -36,15 +49,17 @@ class Run:
         self.passed = self.failed = 0
         self._only = os.environ.get("ONLY", "")
 
-    async def test(
-        self, name: str, body: Callable[[], Awaitable[object]], limit: int = CHECK_SECONDS
-    ) -> None:
+    async def test(self, name: str, body: Callable[[], Awaitable[object]]) -> None:
         if not re.search(self._only, name):
             return
         began = time.monotonic()
         try:
-            async with asyncio.timeout(limit):
+            async with asyncio.timeout(CHECK_SECONDS):
                 await body()
+        except Again as again:
+            assert again.__cause__
+            line = traceback.extract_tb(again.__cause__.__traceback__)[1].lineno
+            print(f"test {name} ... again later (line {line}: {again.__cause__!r})", flush=True)
         except Exception:
             self.failed += 1
             print(f"test {name} ... FAILED\n{traceback.format_exc()}", flush=True)
@@ -59,29 +74,37 @@ class Run:
             return [os.environ["TENURE_RUST_DRIVER"]]
         return [sys.executable, str(HERE / "drivers/python.py"), driver.removeprefix("python-")]
 
-    async def cases(self, name: str) -> None:
-        driver = await Driver.start(self.command(name), self.clusters.calm)
-        waiting = iter(CASES)
-        scenes: list[Scene] = []
+    async def cases(self, names: list[str]) -> None:
+        """Plays all cases, and then, when the machine has less to do, those that were too slow."""
+        async with contextlib.AsyncExitStack() as ending:
+            drivers = {}
+            for name in names:
+                drivers[name] = await Driver.start(self.command(name), self.clusters.calm)
+                ending.push_async_callback(drivers[name].stop)
+            slow = [(name, case) for case in CASES for name in names]
 
-        async def play(case: Case) -> None:
-            scene = Scene(self.clusters, self.command(name), driver)
-            scenes.append(scene)
-            try:
-                await case(scene)
-            finally:
-                await scene.close()
+            async def play(name: str, case: Case, pace: int) -> None:
+                scene = Scene(self.clusters, self.command(name), drivers[name], pace)
+                ending.callback(scene.close_ports)
+                try:
+                    async with asyncio.timeout(CASE_SECONDS):
+                        await case(scene)
+                except Exception as error:
+                    if pace == PACES[-1] or not may_be_slowness(case, error):
+                        raise
+                    slow.append((name, case))
+                    raise Again from error
+                finally:
+                    await scene.close()
 
-        async def work() -> None:
-            for case in waiting:
-                await self.test(f"{name}::{case.__name__}", partial(play, case), CASE_SECONDS)
+            async def work(waiting: Iterator[tuple[str, Case]], pace: int) -> None:
+                for name, case in waiting:
+                    await self.test(f"{name}::{case.__name__}", partial(play, name, case, pace))
 
-        try:
-            await asyncio.gather(*(work() for _ in range(CASES_AT_ONCE)))
-        finally:
-            await driver.stop()
-            for scene in scenes:
-                scene.close_ports()
+            for pace in PACES:
+                waiting = iter(slow.copy())
+                slow.clear()
+                await asyncio.gather(*(work(waiting, pace) for _ in range(CASES_AT_ONCE)))
 
     async def output(self, *command: str | Path, input: str = "") -> str:
         """Runs a program, which must succeed, with the address of the calm server."""
@@ -155,7 +178,7 @@ async def main(room: Path, drivers: list[str], data: Path) -> bool:
         checks = [run.node_checks()] if "node" in drivers else []
         checks += [run.python_checks()] if any("python" in name for name in drivers) else []
         await asyncio.gather(*checks)  # first, since they need the processor and the cases time
-        await asyncio.gather(*map(run.cases, drivers))
+        await run.cases(drivers)
     finally:
         for name, cluster in vars(clusters).items():
             cluster.stop()

@@ -15,7 +15,7 @@ from cluster import ENVIRONMENT, Cluster, Json, until
 from network import Network
 
 # A ttl or wait that no case outlasts.
-LONG = 120_000
+LONG = 600_000
 # Many programs that start at once would take the processor from the servers.
 _starting = asyncio.Lock()
 
@@ -28,14 +28,25 @@ class Refused(Exception):
         self.code: str = line["error"]
 
 
+class Unsafe(AssertionError):
+    """A client relied on a lock that it did not have. No slow machine excuses that."""
+
+
+def safe(condition: object, otherwise: str) -> None:
+    if not condition:
+        raise Unsafe(otherwise)
+
+
 async def refused(answer: Awaitable[object], *codes: str) -> None:
     """Expects one of these errors."""
     try:
         got = await answer
     except Refused as error:
-        assert error.code in codes, f"expected {codes}, got {error}"
+        if error.code not in codes:
+            error.add_note(f"expected {codes}")
+            raise
     else:
-        raise AssertionError(f"expected {codes}, got {got}")
+        raise Unsafe(f"expected {codes}, got {got}")
 
 
 class Driver:
@@ -165,8 +176,10 @@ class Clusters:
 class Scene:
     """One case with one driver. `name` is its own name for locks, queues, limits and users."""
 
-    def __init__(self, clusters: Clusters, command: list[str], driver: Driver) -> None:
+    def __init__(self, clusters: Clusters, command: list[str], driver: Driver, pace: int) -> None:
         self.name = f"n{uuid.uuid4().hex[:12]}"
+        # A ttl that a case lets end, and one that must last through the kills, by renewals.
+        self.short, self.renewed = 3000 * pace, 9000 * pace
         self.clusters = clusters
         self.cluster = clusters.plain
         self._command, self._driver = command, driver
@@ -183,7 +196,7 @@ class Scene:
         await network.open(self.cluster.ports)
         urls = [f"{'https' if self.cluster.ca else 'http'}://{at}" for at in network.http]
         ca = {"ca": str(self.cluster.ca)} if self.cluster.ca else {}
-        fields = {"urls": urls, "endpoints": network.native, "patience_ms": 30_000, **ca, **fields}
+        fields = {"urls": urls, "endpoints": network.native, "patience_ms": 50_000, **ca, **fields}
         return Client(driver, (await driver.send("connect", **fields)).id, network)
 
     async def storm(self) -> None:
