@@ -34,7 +34,10 @@ results = functools.cache(pack)
 
 @functools.cache
 def image():
-    return Image(results() / "image")
+    """The image that the manual's command builds. Without `-f`, Docker reads the file `Dockerfile`."""
+    words = in_manual(r"^\$ docker build (.*)$").replace("target/dist", str(results())).split()
+    context = Path(words[-1])
+    return Image(Path(words[words.index("-f") + 1]) if "-f" in words else context / "Dockerfile", context)
 
 
 @functools.cache
@@ -94,9 +97,9 @@ def test_container_ends_cleanly_as_pid_1_and_keeps_its_locks():
         assert re.search(r"NSpid:.*\t1\n", facts) and "Uid:\t7600\t" in facts, facts
         assert "Read-only" in server.execute("touch /file 2>&1 || true")
         if args == first:
-            token = server.execute("tenure acquire kept --ttl 10m --root /var/lib/tenure")
+            token = server.ask("tenure acquire kept --ttl 10m --root /var/lib/tenure")
         else:
-            server.execute(f"tenure release kept --token {token} --root /var/lib/tenure")
+            server.ask(f"tenure release kept --token {token} --root /var/lib/tenure")
         assert server.stop(signal.SIGTERM) == 0, server.log()
 
 
@@ -111,9 +114,9 @@ def cluster():
     for name in PODS:
         made.start(name)
         made.await_probe(name, "startupProbe")
-        assert made.probe(name, "livenessProbe") == 200
+        made.await_probe(name, "livenessProbe")
         if name == PODS[0]:
-            assert made.probe(name, "readinessProbe") == 503
+            made.await_probe(name, "readinessProbe", 503)
             assert made.set["spec"]["podManagementPolicy"] == "Parallel", "the next pod would wait for this one"
         made.publish()
     settle(made)
@@ -128,23 +131,27 @@ def settle(pods):
 
 def test_pods_form_a_cluster_that_users_reach_by_its_service():
     client = cluster().pods[PODS[0]]
-    key = client.execute(in_manual(r"exec tenure-0 -- (tenure user add .*)$"))
+    key = client.ask(in_manual(r"exec tenure-0 -- (tenure user add .*)$"))
     endpoints = in_manual(r"`(TENURE_ENDPOINTS=\S+)`")
-    client.execute(f"{endpoints} TENURE_API_KEY={key} tenure acquire deploy/prod")
+    client.ask(f"{endpoints} TENURE_API_KEY={key} tenure acquire deploy/prod")
 
 
-def test_pods_return_at_new_addresses_with_their_locks():
+def restart(pods, names, how):
+    for name in names:
+        code = pods.pods[name].stop(how)
+        assert code == 0 or how == signal.SIGKILL, pods.pods[name].log()
+    for name in names:
+        pods.start(name)
+    pods.publish()
+    settle(pods)
+
+
+def test_pods_keep_their_locks_through_a_rolling_update():
     pods = cluster()
-    token = pods.pods[PODS[0]].execute(f"tenure acquire kept --ttl 10m {ROOT}")
-    for names, how in [(PODS[:1], signal.SIGTERM), (PODS, signal.SIGKILL)]:
-        for name in names:
-            code = pods.pods[name].stop(how)
-            assert code == 0 or how == signal.SIGKILL, pods.pods[name].log()
-        for name in names:
-            pods.start(name)
-        pods.publish()
-        settle(pods)
-    pods.pods[PODS[0]].execute(f"tenure release kept --token {token} {ROOT}")
+    token = pods.pods[PODS[0]].ask(f"tenure acquire kept --ttl 10m {ROOT}")
+    for name in reversed(PODS):
+        restart(pods, [name], signal.SIGTERM)
+    pods.pods[PODS[0]].ask(f"tenure release kept --token {token} {ROOT}")
 
 
 def test_pod_without_its_volume_is_refused_until_it_is_replaced():
@@ -153,15 +160,18 @@ def test_pod_without_its_volume_is_refused_until_it_is_replaced():
     shutil.rmtree(pods.claims.pop(lost))
     assert pods.start(lost).wait() == 70, pods.pods[lost].log()
     host = in_manual(r"^\$ (H=\S+)$")
-    pods.pods[PODS[0]].execute(f"{host}; " + in_manual(r"exec tenure-0 -- (tenure member replace .*)$"))
+    pods.pods[PODS[0]].ask(f"{host}; " + in_manual(r"exec tenure-0 -- (tenure member replace .*)$"))
     pods.objects["ConfigMap", "tenure"]["data"][f"{lost}.toml"] = replacement(pods, lost)
     pods.start(lost)
     pods.await_probe(lost, "startupProbe")
     pods.publish()
     settle(pods)
+    token = pods.pods[PODS[0]].ask(f"tenure acquire kept --ttl 10m {ROOT}")
+    # All return at new addresses. Two files still list the old member, and the service of `[join]` has no pod.
+    restart(pods, PODS, signal.SIGKILL)
     # Without the new member there is no majority now.
     assert pods.pods[PODS[1]].stop(signal.SIGTERM) == 0
-    pods.pods[PODS[0]].execute(f"tenure acquire after --patience 60s {ROOT}")
+    pods.pods[PODS[0]].ask(f"tenure release kept --token {token} {ROOT}")
 
 
 def replacement(pods, name):
@@ -170,14 +180,25 @@ def replacement(pods, name):
     return re.sub(r"^(cluster|id) = .*\n", "", before, flags=re.MULTILINE) + in_manual(r"```toml\n([^`]*)```")
 
 
+def lacking(name):
+    """What this machine lacks for a test, if anything."""
+    if not all(map(shutil.which, ("dpkg-deb", "readelf", "strip"))):
+        return "dpkg and binutils"
+    if name.startswith(("test_container", "test_pod")) and not os.environ["NAMESPACES"]:
+        return "root, iproute2, procps, and a kernel that allows namespaces and bridges"
+    return None
+
+
 def main():
+    if os.environ["NAMESPACES"]:  # a disk that other programs keep busy would delay the servers
+        run("mount", "-t", "tmpfs", "-o", "mode=700", "none", os.environ["SCRATCH"])
     counts = {"ok": 0, "FAILED": 0, "ignored": 0}
     for name, test in list(globals().items()):
         if not name.startswith("test_") or not all(part in name for part in sys.argv[1:]):
             continue
         outcome = "ok"
-        if name.startswith(("test_container", "test_pod")) and not os.environ["NAMESPACES"]:
-            outcome = "ignored, it needs root for namespaces"
+        if needed := lacking(name):
+            outcome = f"ignored, it needs {needed}"
         else:
             try:
                 test()

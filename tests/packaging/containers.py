@@ -3,6 +3,7 @@
 The base image is this machine's /usr, and DNS is a hosts file. It must run in its own mount and network namespaces.
 """
 
+import http.client
 import itertools
 import json
 import os
@@ -51,16 +52,16 @@ def status(url):
         return direct.open(url, timeout=5).status
     except urllib.error.HTTPError as refusal:
         return refusal.code
-    except OSError:
+    except (OSError, http.client.HTTPException):
         return None
 
 
 class Image:
     """A root directory, made by the instructions of a Containerfile."""
 
-    def __init__(self, context):
+    def __init__(self, recipe, context):
         self.root, self.user = folder(), "0:0"
-        for line in (context / "Containerfile").read_text().splitlines():
+        for line in recipe.read_text().splitlines():
             word, _, rest = line.partition(" ")
             if word == "FROM":
                 self._base()
@@ -143,6 +144,10 @@ class Container:
         inside = ["nsenter", "--target", self.pid(), "--mount", "--net", "--root", "--wd"]
         return run(*inside, *self._as_user, "sh", "-c", line).strip()
 
+    def ask(self, line):
+        """Runs a line that ends with a command of `tenure`, which may have to wait for an election."""
+        return self.execute(f"{line} --patience {PATIENCE_S}s")
+
     def stop(self, signal):
         os.kill(self.pid(), signal)
         return self.wait()
@@ -160,12 +165,13 @@ class Kubernetes:
         [self.set] = [each for each in manifests if each["kind"] == "StatefulSet"]
         self._pod = self.set["spec"]["template"]["spec"]
         [self._container] = self._pod["containers"]
-        self.pods, self.claims = {}, {}
+        self.pods, self.claims, self._ready = {}, {}, set()
         self._hosts = folder() / "hosts"
         self._hosts.touch()
 
     def start(self, name):
         """Starts a pod at a new address. Its name does not resolve to that before `publish`."""
+        self._ready.discard(name)
         fields = {"metadata.name": name}
         args = self._container["args"]
         for variable in self._container["env"]:
@@ -211,14 +217,16 @@ class Kubernetes:
             domain = f"{service}.{each['metadata']['namespace']}.svc"
             is_own = each["spec"].get("clusterIP") == "None" and service == self.set["spec"]["serviceName"]
             for name, pod in self.pods.items():
-                if each["spec"].get("publishNotReadyAddresses") or self.probe(name, "readinessProbe") == 200:
+                if each["spec"].get("publishNotReadyAddresses") or name in self._ready:
                     lines.append(f"{pod.address} {name}.{domain}\n" if is_own else f"{pod.address} {domain}\n")
         self._hosts.write_text("".join(lines))
 
-    def probe(self, name, kind):
+    def _probe(self, name, kind):
         get, pod = self._container[kind]["httpGet"], self.pods[name]
         [port] = [each["containerPort"] for each in self._container["ports"] if each["name"] == get["port"]]
         return pod.status(f"{get.get('scheme', 'HTTP').lower()}://{pod.address}:{port}{get['path']}")
 
-    def await_probe(self, name, kind):
-        until(f"{name} passes its {kind}", lambda: self.probe(name, kind) == 200)
+    def await_probe(self, name, kind, wanted=200):
+        until(f"the {kind} of {name} gets {wanted}", lambda: self._probe(name, kind) == wanted)
+        if (kind, wanted) == ("readinessProbe", 200):
+            self._ready.add(name)
