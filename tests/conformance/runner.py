@@ -127,9 +127,8 @@ class Run:
 
     async def examples(self, language: str) -> None:
         """Runs each example of the manual. Its comments `prints: TEXT` tell what it prints."""
-        blocks = re.findall(
-            f"```{language}\n(.*?)```", (ROOT / "docs/CLIENTS.md").read_text(), re.S
-        )
+        pages = "".join((ROOT / page).read_text() for page in ("README.md", "docs/CLIENTS.md"))
+        blocks = re.findall(f"```{language}\n(.*?)```", pages, re.S)
         assert blocks
         program, file = sys.executable, self.room / "example.py"
         if language == "js":

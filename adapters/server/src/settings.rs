@@ -533,6 +533,9 @@ fn parse_error(error: &toml::de::Error, text: &str, path: &Path) -> SettingsErro
     let start = error.span().map_or(0, |span| span.start);
     let before = text.get(..start).unwrap_or_default();
     let mut message = error.message().replace('\n', " ");
+    if let Some(at) = message.find("expected a table `[notify]`") {
+        message.drain(..at); // the value, a URL that may have a secret
+    }
     if let Some(hint) = hint::of(&message, text, start) {
         message += &format!("; {hint}");
     }

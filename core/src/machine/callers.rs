@@ -21,7 +21,7 @@ use super::parts::Part;
 use super::state::{Requester, Ticket, TicketAction};
 use super::table::Ref;
 use crate::ids::{NodeId, TicketId, ZoneId};
-use crate::limits::{ANSWER_MS, MEMBERS_MAX, OFFER_MS, PLACE_KEPT};
+use crate::limits::{ANSWER_MS, DEADLOCK_VISITS_MAX, MEMBERS_MAX, OFFER_MS, PLACE_KEPT};
 use crate::time::ClusterTime;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -238,6 +238,9 @@ impl Machine {
     /// then call [`Self::wake`].
     fn stand_again(&mut self, at: Ref<Ticket>) {
         self.wait_for_others(at);
+        if self.tickets.at(at).offered {
+            self.move_to(at, Presence::Silent); // at the front, the search would find the claim itself
+        }
         let ticket = self.tickets.at(at);
         let wanted: Vec<Wanted> = self.wanted_by(ticket).collect();
         let newcomer = NewClaim {
@@ -248,7 +251,9 @@ impl Machine {
             reentrant: false,
             converts: None,
         };
-        let mut visits = self.limits.deadlock_visits;
+        // The claim can't be refused, and gets the longest search. If that ends early, the claim
+        // keeps its position: otherwise a long queue would lose its order when a server restarts.
+        let mut visits = DEADLOCK_VISITS_MAX;
         let judged = self.refuse_circle(newcomer, &mut visits);
         let is_circle = matches!(judged, Err(Refusal::Deadlock { .. })) && !ticket.has_choice();
         self.spend_visits(visits);

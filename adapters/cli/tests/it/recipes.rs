@@ -35,6 +35,9 @@ fn a_short_cron_job_runs_once_a_turn_although_clocks_differ() {
     site.free("turn/report");
     site.run("tenure acquire cron/report --ttl 10m");
     site.start("overlapping", recipe).ends(73);
+    site.free("turn/report");
+    site.run("tenure zone default state=draining");
+    assert!(site.start("closed", recipe).ends(1).contains("zone-closed"));
     site.members.kill(1);
     assert_ne!(site.start("alone", recipe).ends(1), "");
     assert_eq!(site.started().len(), 2);
@@ -82,10 +85,10 @@ fn one_candidate_leads_and_the_next_follows_it() {
 fn no_worker_starts_before_the_last_one_has_come() {
     let [starter, worker] = blocks("A starting gun");
     let site = Site::new("load.sh", WAITS);
-    let starter = site.start("starter", &format!("export WORKERS=4\n{starter}"));
-    site.until_held("start/load-test");
+    let starter = site.start("starter", starter);
+    site.until_held("load-test/go");
     let _early = ["a", "b", "c"].map(|who| site.start(who, worker));
-    site.until_waiting("start/load-test", 3);
+    site.until_waiting("load-test/go", 3);
     assert!(site.started().is_empty());
     let _last = site.start("d", worker);
     starter.ends(0);
@@ -133,22 +136,22 @@ fn one_instance_migrates_and_a_failure_keeps_the_others_out() {
 }
 
 #[test]
-fn no_run_of_terraform_comes_between_a_plan_and_its_application() {
+fn a_cancelled_run_of_terraform_keeps_the_lock_until_it_has_saved_its_state() {
     let [recipe] = blocks("Terraform");
-    let terraform = format!("[ $1 = plan ] || WHO=$WHO-$1\n{WAITS}");
+    let terraform = format!("trap 'echo $WHO-saves >>started' TERM\n{WAITS}");
     let site = Site::new("terraform", &terraform);
-    let first = site.start("a", recipe);
+    let first = site.start("a", &format!("exec {recipe}"));
     site.until_started(1);
     let second = site.start("b", recipe);
     site.until_waiting("terraform/prod", 1);
-    site.end("a", 0);
+    first.signal(Signal::TERM);
     site.until_started(2);
     assert_eq!(site.show("terraform/prod")["waiting"], 1);
-    site.end("a-apply", 0);
-    site.end("b", 1);
-    first.ends(0);
-    second.ends(1);
-    assert_eq!(site.started(), ["a", "a-apply", "b"]);
+    site.end("a", 3);
+    site.end("b", 0);
+    first.ends(3);
+    second.ends(0);
+    assert_eq!(site.started(), ["a", "a-saves", "b"]);
 }
 
 #[test]

@@ -393,3 +393,16 @@ fn a_claim_that_comes_back_closes_no_circle() {
     };
     assert!(events.iter().any(has_it), "{events:?}");
 }
+
+#[test]
+fn a_claim_of_a_session_keeps_its_position_if_its_client_leaves_during_an_offer() {
+    let (mut world, alice) = held();
+    let session = world.session_of(600_000, "one", false);
+    let forever = acquire("a", Exclusive, Life::Static, WAIT_MS);
+    let (ticket, _) = world.queued(numbered(session, 1, 0), forever);
+    world.waits(key(1));
+    assert!(world.free(alice).contains(&Event::Offered { ticket }));
+    let events = world.left(ticket, false);
+    let has_it = |event: &Event| matches!(event, Event::Ended { ticket: own, answer: Answer::Granted(_) } if *own == ticket);
+    assert!(events.iter().any(has_it), "{events:?}");
+}

@@ -54,10 +54,24 @@ impl Waiting {
 
 impl Waiting {
     /// A session's claim has lost its client, and keeps its position without one.
-    fn stand_again(&mut self) {
+    fn stand_again(&mut self, step: &Step<'_>, now: u64) {
         (self.offered, self.callers.are_away) = (false, false);
         self.ends = self.waits_until;
         self.may_have_any_again();
+        self.may_come_last(step, now);
+    }
+
+    /// A claim returns. If a session would deadlock otherwise, it is the last one from then on.
+    fn may_come_last(&mut self, step: &Step<'_>, now: u64) {
+        let came = &mut self.came;
+        let mut lines = step.after.locks.iter().flat_map(|(_, lock)| &lock.waiters);
+        let is_last = lines.any(|one| {
+            let came_before = came.at + MS <= now || one.priority != came.priority;
+            one.ticket == self.id && one.waiting_ms == 0 && came_before
+        });
+        if is_last {
+            (came.at, came.priority) = (now + 1, 0);
+        }
     }
 }
 
@@ -91,7 +105,7 @@ impl Ledger {
                     waiting.ends = waiting.ends.min(self.now + OFFER_MS * MS);
                 }
                 if waiting.session.is_some() && !waiting.callers.are_there(&self.boots) {
-                    waiting.stand_again();
+                    waiting.stand_again(step, self.now);
                 }
                 if !returns {
                     return;
@@ -111,16 +125,7 @@ impl Ledger {
             if !waiting.offered {
                 waiting.ends = waiting.waits_until;
             }
-            // If the session would deadlock otherwise, the claim is the last one from now on.
-            let came = &mut waiting.came;
-            let mut lines = step.after.locks.iter().flat_map(|(_, lock)| &lock.waiters);
-            let is_last = lines.any(|one| {
-                let came_before = came.at + MS <= self.now || one.priority != came.priority;
-                one.ticket == id && one.waiting_ms == 0 && came_before
-            });
-            if is_last {
-                (came.at, came.priority) = (self.now + 1, 0);
-            }
+            waiting.may_come_last(step, self.now);
         }
     }
 
@@ -158,7 +163,7 @@ impl Ledger {
             let view = step.after.ticket(waiting.zone, waiting.id);
             let is_back = waiting.offered && view.is_some_and(|view| !view.offered);
             if is_back && is_asked && !waiting.callers.are_there(boots) {
-                waiting.stand_again();
+                waiting.stand_again(step, now);
             }
             if let (Some(all), Some(view), true) = (&waiting.any_of, view, is_moved) {
                 let named = view.parts.iter().all(|part| all.of(&part.key).is_some());

@@ -261,11 +261,7 @@ impl Zone {
         ticket.until = ticket.waits_until;
         // Its session may have come to wait for clients that it would be ahead of. Then it goes to
         // the end.
-        let circle = self.circle(
-            &ticket,
-            limits,
-            Some(&Answer::Refused(Refusal::SearchLimit)),
-        );
+        let circle = self.circle(&ticket, limits, None);
         if let Some(Answer::Refused(Refusal::Deadlock { .. })) = circle {
             (ticket.since, ticket.priority) = (now + 1, 0);
         }
