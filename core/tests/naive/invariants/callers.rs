@@ -203,7 +203,7 @@ impl Ledger {
                 let soon = self.now + nanos(PLACE_KEPT);
                 let session = unheard
                     .session
-                    .filter(|id| self.session_ends(Some(*id)).is_some());
+                    .filter(|id| !self.is_over(Some(*id), None));
                 let ends = self.session_ends(session).unwrap_or(soon);
                 let whole = *ttl_ms == (ends - self.now) / MS;
                 hold(whole, "a client has a while to ask again", || {

@@ -52,7 +52,8 @@ impl Ledger {
         let held = held.filter(|one| Some(one.fence) != next);
         let held = held.filter(|one| !self.is_over(one.session, one.ends));
         let offered = self.waiting.iter().filter(|one| one.zone == zone);
-        let offered = offered.filter(|one| one.offered && one.id != to);
+        // No event tells which lock a claim for any of several was offered.
+        let offered = offered.filter(|one| one.offered && !one.any && one.id != to);
         let others = held.map(|one| &one.parts);
         let mut others = others.chain(offered.map(|one| &one.parts));
         let fits = others.all(|others| are_beside(others, &parts));

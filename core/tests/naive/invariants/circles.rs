@@ -25,8 +25,9 @@ impl Ledger {
     /// token can release a lease.
     fn who_is_stuck(&self, zone: ZoneId) -> Vec<TicketId> {
         let waiting = self.waiting.iter().filter(|one| one.zone == zone);
-        // A claim with an offer waits for no other client.
-        let mut waiting: Vec<&Waiting> = waiting.filter(|one| !one.offered).collect();
+        // A claim that has an offer, or was passed over, waits for no other client than its own.
+        let waiting = waiting.filter(|one| !one.offered && !one.callers.are_away);
+        let mut waiting: Vec<&Waiting> = waiting.collect();
         loop {
             let waits = |id: SessionId| waiting.iter().any(|one| one.session == Some(id));
             let is_kept = |held: &&Held| {
