@@ -81,6 +81,21 @@ def test_the_script_refuses_wrong_arguments():
         assert done.returncode == 2 and cause in done.stderr, done
 
 
+def test_the_script_refuses_a_build_with_symbols():
+    tools, target = folder(), folder()
+    # This `cargo` builds nothing. It puts a program with symbols where the script expects its result.
+    (tools / "cargo").write_text("""#!/bin/sh
+if [ "$1" = tree ]; then exec echo crate; fi
+until [ "$1" = --target ]; do shift; done
+echo 'int main() {}' | cc -x c -o "$0.out" -
+install -D "$0.out" "$CARGO_TARGET_DIR/$2/release/tenure"
+""")
+    (tools / "cargo").chmod(0o755)
+    env = dict(os.environ, PATH=f"{tools}:{os.environ['PATH']}", CARGO_TARGET_DIR=str(target))
+    done = subprocess.run(["adapters/packaging/build"], capture_output=True, text=True, env=env)
+    assert done.returncode == 2 and "is not stripped" in done.stderr, done
+
+
 def test_the_manifests_fit_the_schemas_of_kubernetes():
     for each in manifests():
         kubernetes_validate.validate(each, kubernetes_validate.latest_version(), strict=True)
