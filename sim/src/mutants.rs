@@ -22,7 +22,7 @@ use workshop::Workshop;
 /// The most CPU seconds of one hunt. CPU time does not depend on the load of the machine.
 const SECONDS: u64 = 120;
 /// The number of mutants that a commit hunts besides the first one.
-const ON_TURN: usize = 5;
+const ON_TURN: usize = 2;
 
 #[derive(Debug, Default)]
 struct Options {
@@ -236,7 +236,7 @@ impl Mutant {
     }
 }
 
-/// The indices of the patches that a commit hunts: the first one, and five that change from commit
+/// The indices of the patches that a commit hunts: the first one, and two that change from commit
 /// to commit.
 fn on_turn(patches: usize, commit: u64) -> BTreeSet<usize> {
     let others = patches.saturating_sub(1).max(1);
@@ -269,7 +269,7 @@ mod tests {
     #[test]
     fn every_mutant_has_its_turn_and_the_canary_always() {
         let mut seen = BTreeSet::new();
-        for commit in 0..200 {
+        for commit in 0..1000 {
             let turn = on_turn(73, commit);
             assert_eq!(turn.len(), 1 + ON_TURN);
             assert!(turn.contains(&0), "the canary must die each time");

@@ -53,6 +53,12 @@ impl Waiting {
 }
 
 impl Waiting {
+    /// A session's claim for a static lock is offered the lock, and may return to the queue
+    /// without an event.
+    pub(super) fn is_asked_in_session(&self) -> bool {
+        self.session.is_some() && self.life == Life::Static
+    }
+
     /// A session's claim has lost its client, and keeps its position without one.
     fn stand_again(&mut self, step: &Step<'_>, now: u64) {
         (self.offered, self.callers.are_away) = (false, false);
@@ -157,8 +163,7 @@ impl Ledger {
                 waiting.ends = waiting.waits_until.min(now + nanos(PLACE_KEPT));
             }
             let was = step.before.ticket(waiting.zone, waiting.id);
-            // A session's claim for a static lock is offered the lock, and may return silently.
-            let is_asked = waiting.session.is_some() && waiting.life == Life::Static;
+            let is_asked = waiting.is_asked_in_session();
             let is_moved = is_asked || is_gone_now || was.is_some_and(|view| view.passed_over);
             let view = step.after.ticket(waiting.zone, waiting.id);
             let is_back = waiting.offered && view.is_some_and(|view| !view.offered);
@@ -201,9 +206,7 @@ impl Ledger {
         let (fence, ends, session) = match (&command.operation, command.client, answer) {
             (Operation::Unheard(unheard), _, Answer::Renewed { fence, ttl_ms, .. }) => {
                 let soon = self.now + nanos(PLACE_KEPT);
-                let session = unheard
-                    .session
-                    .filter(|id| !self.is_over(Some(*id), None));
+                let session = unheard.session.filter(|id| !self.is_over(Some(*id), None));
                 let ends = self.session_ends(session).unwrap_or(soon);
                 let whole = *ttl_ms == (ends - self.now) / MS;
                 hold(whole, "a client has a while to ask again", || {

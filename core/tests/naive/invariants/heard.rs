@@ -360,7 +360,13 @@ impl Ledger {
             return self.hear_more(old, &waiting.parts, grant);
         }
         if self.held(grant.zone, grant.fence).is_none() {
-            let whole = is_whole(&waiting.parts, waiting.any, &grant.parts);
+            // A session's claim whose offer has ended may get another lock in the same entry.
+            let again = waiting
+                .any_of
+                .as_ref()
+                .filter(|_| waiting.is_asked_in_session());
+            let whole = is_whole(&waiting.parts, waiting.any, &grant.parts)
+                || again.is_some_and(|all| is_whole(all, true, &grant.parts));
             hold(whole, "all or nothing, or one of many", || {
                 format!("{grant:?} of {:?}", waiting.parts)
             })?;

@@ -227,6 +227,11 @@ impl Zone {
                 position: self.position(&ticket),
             };
         }
+        // The server may have restarted since the offer.
+        let ticket = match self.is_asked(&ticket) {
+            true => ticket,
+            false => self.as_served(ticket.clone(), ticket.parts),
+        };
         let grant = Answer::Granted(self.grant(&ticket, now, Seen::fence(told)));
         self.end_ticket(id, grant.clone(), now, said);
         grant
