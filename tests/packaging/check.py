@@ -184,7 +184,7 @@ def test_pod_without_its_volume_is_refused_until_it_is_replaced():
     token = pods.pods[PODS[0]].ask(f"tenure acquire kept --ttl 10m {ROOT}")
     # All return at new addresses. Two files still list the old member, and the service of `[join]` has no pod.
     restart(pods, PODS, signal.SIGKILL)
-    # Without the new member there is no majority now.
+    # Without the new member there is no majority.
     assert pods.pods[PODS[1]].stop(signal.SIGTERM) == 0
     pods.pods[PODS[0]].ask(f"tenure release kept --token {token} {ROOT}")
 

@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use tenure_server::backup::{Backup, SurvivorError, save_from};
+use tenure_server::backup::{Backup, SurvivorError, is_foreign, save_from};
 
 /// What an operator must keep beside a backup.
 const KEEP_THE_KEY: &str = "\
@@ -32,7 +32,7 @@ Examples:
 /// The arguments of `snapshot save`.
 #[derive(Debug, Args)]
 pub(crate) struct SaveArgs {
-    /// File for the backup. An existing one is replaced once the new one is checked.
+    /// File for the backup. An earlier backup is replaced once the new one is checked.
     #[arg(value_parser = path())]
     file: PathBuf,
     /// Read this data directory of a stopped server, instead of asking the cluster.
@@ -67,9 +67,14 @@ pub(crate) async fn snapshot(verb: &SnapshotVerb) -> Result<(), Exit> {
 async fn save(args: &SaveArgs) -> Result<Backup, Exit> {
     let file = &args.file;
     let failed = Exit::about(Code::System, file.display());
-    // A rename would replace a device such as /dev/null, or a pipe.
-    if file == Path::new("-") || file.metadata().is_ok_and(|found| !found.is_file()) {
+    // A rename would replace a device such as /dev/null, a pipe, or a link such as /dev/stdout.
+    let old = file.symlink_metadata().ok();
+    if file == Path::new("-") || old.as_ref().is_some_and(|old| !old.is_file()) {
         let message = format!("{}: expected the name of a regular file", file.display());
+        return Err(Exit::usage(message));
+    }
+    if old.is_some() && is_foreign(file).map_err(&failed)? {
+        let message = format!("{} is not a backup, and is not replaced", file.display());
         return Err(Exit::usage(message));
     }
     let folder = file.parent().filter(|folder| *folder != Path::new(""));

@@ -5,7 +5,7 @@
 
 use crate::key;
 use std::fs::File;
-use std::io::{self, BufReader, Read as _};
+use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
 use tenure_core::config::Shared;
 use tenure_core::ids::{Fence, Seed};
@@ -33,6 +33,8 @@ pub struct BackupError {
 enum BackupProblem {
     #[error(transparent)]
     Io(#[from] io::Error),
+    #[error("expected a regular file")]
+    NoFile,
     #[error(transparent)]
     Header(#[from] HeaderError),
     #[error("the backup is damaged or cut off: {0}")]
@@ -108,12 +110,31 @@ fn mark_of(secrets: &Secrets) -> KeyMark {
     KeyMark::of(key::signer(&key::id(secrets)))
 }
 
+/// Whether a file has other content than a backup, whole or damaged.
+///
+/// # Errors
+///
+/// The file can't be read.
+pub fn is_foreign(path: &Path) -> io::Result<bool> {
+    let head = head(&mut File::open(path)?)?;
+    Ok(!head.is_empty() && matches!(BackupHeader::decode(&head), Err(HeaderError::Foreign)))
+}
+
+fn head(file: &mut impl Read) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    file.take(HEADER_BYTES as u64).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
 fn read(path: &Path) -> Result<(BackupHeader, Machine), BackupProblem> {
     let file = File::open(path)?;
-    let snapshot_bytes = file.metadata()?.len().saturating_sub(HEADER_BYTES as u64);
-    let (mut file, mut bytes) = (BufReader::new(file), Vec::new());
-    let mut head = file.by_ref().take(HEADER_BYTES as u64);
-    head.read_to_end(&mut bytes)?;
+    let metadata = file.metadata()?;
+    if !metadata.is_file() {
+        return Err(BackupProblem::NoFile);
+    }
+    let snapshot_bytes = metadata.len().saturating_sub(HEADER_BYTES as u64);
+    let mut file = BufReader::new(file);
+    let mut bytes = head(&mut file)?;
     let header = BackupHeader::decode(&bytes)?;
     let mut reader = SnapshotReader::new(header.cluster, header.id, snapshot_bytes);
     let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);

@@ -91,7 +91,8 @@ impl SegmentHeader {
         }
         let check = |what, field: fn(&Self) -> u64| check_field(what, field(expected), field(self));
         check("the segment's number", |of| of.number.get())?;
-        check("the segment's length", |of| of.bytes)?;
+        // The header is intact, so the file is wrong.
+        check_field("the segment's length", self.bytes, expected.bytes)?;
         check("the first lsn", |of| of.first.get())?;
         check("the end of the log before", |of| of.before.lsn.get())?;
         check("the chain of the log before", |of| of.before.chain.into())?;

@@ -27,6 +27,12 @@ fn a_failed_save_leaves_the_last_backup_and_a_damaged_one_is_not_restored() {
     let from_data = ["save", "--data", data.to_str().expect("it is text")];
     assert_refused(&snapshot(&from_data, &file), 71, "stop the server first");
     assert_refused(&snapshot(&from_data, old.path()), 2, "a regular file");
+    let (key, link) = (old.path().join("token.key"), old.path().join("link"));
+    assert_refused(&snapshot(&from_data, &key), 2, "is not a backup");
+    std::os::unix::fs::symlink(&file, &link).expect("there is room");
+    assert_refused(&snapshot(&from_data, &link), 2, "a regular file");
+    let device = snapshot(&["status"], Path::new("/dev/null"));
+    assert_refused(&device, 1, "a regular file");
     old.kill(1);
     let gone = ["save", "--endpoints", &old.client(1).to_string()];
     assert_refused(&snapshot(&gone, &file), 75, "");

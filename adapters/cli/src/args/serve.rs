@@ -18,8 +18,8 @@ pub(crate) struct Serve {
     /// Run a development server: on loopback, without a configuration.
     #[arg(long, conflicts_with = "config")]
     pub(crate) dev: bool,
-    /// Use TLS, as on real addresses.
-    #[arg(long, requires = "dev")]
+    /// Let the development server use TLS. Servers at other addresses than loopback always do.
+    #[arg(long, requires = "dev", conflicts_with_all = ["config", "listen", "bootstrap", "restore"])]
     pub(crate) tls: bool,
     /// Create a new cluster with this server as its first member.
     #[arg(long, conflicts_with_all = ["dev", "join"])]

@@ -173,3 +173,9 @@ fn three_servers_survive_the_death_of_their_leader() {
     assert!(back.stop(), "it ran until it was asked to stop");
     assert!(servers.stop());
 }
+
+#[test]
+fn the_tls_of_development_servers_is_not_ignored_for_others() {
+    let failed = output(&["serve", "--tls", "--config", "missing.toml"]);
+    assert_fails(&failed, 2, &["--tls", "cannot be used with"]);
+}

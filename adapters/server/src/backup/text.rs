@@ -38,8 +38,9 @@ impl Backup {
             "A client may rely on a lock of the old cluster until its ttl ends, and on a static lock for ever."
                 .to_owned(),
             format!(
-                "All sessions end with their locks ({sessions}), and all waiting claims ({waiting})."
+                "All sessions end with their locks ({sessions}), and all waiting claims ({waiting}). An item that a session had taken loses an attempt."
             ),
+            "The other members, invitations and the history are gone.".to_owned(),
         ];
         let undecided = self.header.undecided;
         if undecided > 0 {

@@ -61,7 +61,7 @@ pub enum StartError {
     RestoreOver(PathBuf),
     /// The server was to restore a backup, but has no token key.
     #[error(
-        "a backup has no token key: copy that of the old cluster to {0}. If it is lost, make a new one with `tenure token-key {0}`"
+        "a backup has no token key: make the data directory, and copy that of the old cluster to {0}. If it is lost, make a new one with `tenure token-key {0}`"
     )]
     RestoreKey(PathBuf),
     /// The backup can't be restored.

@@ -178,7 +178,12 @@ fn the_new_cluster_has_the_zones_and_its_own_members() {
 #[test]
 fn a_state_with_every_kind_of_record_has_a_successor() {
     for level in [Level::FIRST, Level::LATEST] {
-        let new = successor(one_of_each_at(level), times(FOUNDED, FOUNDED));
+        let kept = |of: &Machine| (of.metadata_len(), of.limits_len(), of.items_len());
+        let old = one_of_each_at(level);
+        let before = kept(&old);
+        assert!(before.0 > 0 && (level == Level::FIRST || before.1 > 0 && before.2 > 0));
+        let new = successor(old, times(FOUNDED, FOUNDED));
+        assert_eq!(kept(&new), before);
         assert_eq!((new.sessions_len(), new.tickets_len()), (0, 0));
         assert!(new.grants_len() > 0);
     }

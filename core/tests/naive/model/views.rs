@@ -104,7 +104,7 @@ impl Zone {
             holder: ticket.holder.clone(),
             mode: parts.of(key).expect("it is one of its keys").mode,
             ticket: ticket.id,
-            waiting_ms: (now - ticket.since) / MS,
+            waiting_ms: now.saturating_sub(ticket.since) / MS,
             priority: ticket.priority,
         }
     }

@@ -52,7 +52,7 @@ fn majority(found: &ClusterFindings) -> Check {
         let what = format!("{up} of {all} voters answer, and {needed} are needed");
         return Check::wrong(GROUP, what)
             .cause("without a majority no client can take, renew or release a lock")
-            .fix("start the servers that are down; they need only their data directories");
+            .fix("start the servers that are down; they need only their data directories. If those are lost: tenure snapshot save --help");
     }
     if found.lacks_members() {
         let wanted = found.config.members_min;
