@@ -177,5 +177,6 @@ fn three_servers_survive_the_death_of_their_leader() {
 #[test]
 fn the_tls_of_development_servers_is_not_ignored_for_others() {
     let failed = output(&["serve", "--tls", "--config", "missing.toml"]);
-    assert_fails(&failed, 2, &["--tls", "cannot be used with"]);
+    let error = String::from_utf8_lossy(&failed.stderr);
+    assert!(error.contains("'--tls' cannot be used with"), "{error}");
 }

@@ -331,7 +331,11 @@ impl Ledger {
         let waiting = self.waiting.remove(at);
         if let Answer::Refused(Refusal::WaitTimeout { .. }) = answer {
             let (ends, now) = (waiting.ends, self.now);
-            hold(ends <= now, "no wait ends early", || {
+            // An offer can outlast the wait. The claim then ends when its client leaves.
+            let is_left = waiting.is_asked_in_session()
+                && waiting.waits_until <= now
+                && !Self::was_there(step, waiting.zone, waiting.id);
+            hold(ends <= now || is_left, "no wait ends early", || {
                 format!("{ticket}: {ends}, {now}")
             })?;
         }
