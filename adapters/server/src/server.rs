@@ -137,15 +137,8 @@ impl Server {
         let web = listening.web.serve(served, rotation);
         check_key(settings, config, (&secrets, &security)).await?;
 
-        let node = Node::boot(
-            config,
-            origin(genesis),
-            recovered,
-            restored,
-            &secrets,
-            seed,
-            clock::now(),
-        );
+        let (origin, now) = (origin(genesis), clock::now());
+        let node = Node::boot(config, origin, recovered, restored, &secrets, seed, now);
         let node = node.knowing(security.authorities());
         let (counting, log) = (disk.counting(), FileLog::new(disk, keeper));
         let host = Host::new(node, log, mesh, inbox, options(config, metrics));
