@@ -178,15 +178,22 @@ fn the_new_cluster_has_the_zones_and_its_own_members() {
 #[test]
 fn a_state_with_every_kind_of_record_has_a_successor() {
     for level in [Level::FIRST, Level::LATEST] {
-        let kept = |of: &Machine| (of.metadata_len(), of.limits_len(), of.items_len());
         let old = one_of_each_at(level);
-        let before = kept(&old);
-        assert!(before.0 > 0 && (level == Level::FIRST || before.1 > 0 && before.2 > 0));
+        let values = old.metadata_len();
         let new = successor(old, times(FOUNDED, FOUNDED));
-        assert_eq!(kept(&new), before);
+        assert!(values > 0 && new.metadata_len() == values);
         assert_eq!((new.sessions_len(), new.tickets_len()), (0, 0));
         assert!(new.grants_len() > 0);
     }
+}
+
+#[test]
+fn the_new_cluster_has_the_limits_and_the_items() {
+    let mut old = founded_at(FOUNDED);
+    old.limit("per-repo", "repo", 3);
+    old.push_all(&["a1", "a2", "b1"]);
+    let new = restored(&mut old, times(FOUNDED, FOUNDED + DAY)).machine;
+    assert_eq!((new.limits_len(), new.items_len()), (1, 3));
 }
 
 proptest! {

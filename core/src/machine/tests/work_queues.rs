@@ -94,7 +94,7 @@ impl World {
     }
 
     /// Pushes an item for each name. Its first letter is its channel.
-    fn push_all(&mut self, names: &[&str]) {
+    pub(super) fn push_all(&mut self, names: &[&str]) {
         for name in names {
             self.push(&name[..1], name, How::default());
         }
