@@ -168,12 +168,17 @@ onPage("a dead stream is not taken for an idle cluster", "events", async (page) 
 
 onPage("ages grow while nothing happens", "lock/idle", async (page) => {
   await server.take("idle", { holder: "somebody" });
+  // A jump of the clock during a request would make the page spare a server that seems slow.
+  await page.getByRole("table", { name: "Holders" }).getByRole("cell", { name: "somebody" }).waitFor();
   await until(async () => (await server.ask("GET", "/v1/locks/idle")).holders[0].held_ms > 1000);
   // Other answers may be on their way, from when it was taken.
   const isOlder = async (response) => /locks\/idle/.test(response.url()) && (await response.json()).holders[0]?.held_ms > 1000;
   const asked = page.waitForResponse(isOlder);
-  await page.clock.runFor(10_000);
-  await asked;
+  let isAnswered = false;
+  await Promise.all([
+    asked.then(() => (isAnswered = true)),
+    until(async () => isAnswered || void (await page.clock.runFor(2000))),
+  ]);
 }, { hasClock: true });
 
 onPage("names are text, whatever they look like", "locks?prefix=<", async (page) => {
