@@ -152,7 +152,11 @@ fn two_servers_join(hosts: &mut Hosts, joins: &str) {
         3,
         &third.replace("HOST:7600", "0.0.0.0:7600 --advertise HOST"),
     );
-    let list = hosts.until(1, "member ls", |list| list.matches(" voter ").count() == 3);
+    // The third column is the role. The next one says "becomes voter" of an invited server.
+    let votes = |row: &&str| row.split_whitespace().nth(2) == Some("voter");
+    let list = hosts.until(1, "member ls", |list| {
+        list.lines().filter(votes).count() == 3
+    });
     let advertised = format!("{}:7602", Network::remote_address(3));
     assert!(list.contains(&advertised), "{list}");
 }

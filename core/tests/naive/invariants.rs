@@ -18,8 +18,8 @@ mod turns;
 mod views;
 mod written;
 
+use crate::input::{Input, Kind};
 use crate::observe::Observation;
-use crate::queue_key::{Kind, QueueKey};
 use callers::Callers;
 use connections::Word;
 use delays::Kept;
@@ -54,7 +54,7 @@ pub(crate) fn hold(holds: bool, promise: &'static str, shown: impl FnOnce() -> S
 
 /// An entry, and what was visible before and after it.
 pub(crate) struct Step<'a> {
-    pub(crate) turn: &'a QueueKey,
+    pub(crate) input: &'a Input,
     pub(crate) events: &'a [Event],
     pub(crate) before: &'a Observation,
     pub(crate) after: &'a Observation,
@@ -161,7 +161,7 @@ struct Alive {
 
 impl Ledger {
     pub(crate) fn new(level: Level, limits: Limits, zones: &[ZoneId]) -> Self {
-        let floor = crate::queue_key::FENCE_FLOOR;
+        let floor = crate::input::FENCE_FLOOR;
         Self {
             level,
             boots: Vec::new(),
@@ -203,7 +203,7 @@ impl Ledger {
             || format!("{before} and then {}", step.after.now),
         )?;
         self.now = step.after.now;
-        if step.turn.kind == Kind::Lead {
+        if step.input.kind == Kind::Lead {
             self.grace(before);
         }
         self.forget();
@@ -309,7 +309,7 @@ const fn nanos(time: core::time::Duration) -> u64 {
 
 /// The command to which an answer belongs.
 fn command_of<'a>(step: &Step<'a>, command_id: CommandId) -> Option<&'a Command> {
-    step.turn
+    step.input
         .commands
         .iter()
         .find(|command| command.command_id == command_id)

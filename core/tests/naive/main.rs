@@ -18,10 +18,10 @@
 
 mod book;
 mod draw;
+mod input;
 mod invariants;
 mod model;
 mod observe;
-mod queue_key;
 mod run;
 mod words;
 mod work;

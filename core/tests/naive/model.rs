@@ -63,8 +63,8 @@ mod transfer;
 mod unheard;
 mod views;
 
+use crate::input::{Input, Kind};
 use crate::observe::Observation;
-use crate::queue_key::{Kind, QueueKey};
 use callers::{Callers, Server};
 pub(crate) use compatible::{compatible, covers};
 use connections::Word;
@@ -229,26 +229,26 @@ impl Model {
     /// of the steps.
     pub(crate) fn apply(
         &mut self,
-        turn: &QueueKey,
+        input: &Input,
         events: &[Event],
         after: &Observation,
     ) -> Vec<Event> {
         let seen = Seen::new(events, after);
         let mut said = Vec::new();
         // A later leader may propose an older entry again, but the agreed time never goes back.
-        let now = self.now.max(turn.stamp);
-        if turn.kind == Kind::Lead {
+        let now = self.now.max(input.stamp);
+        if input.kind == Kind::Lead {
             self.grace(now);
         }
-        for command in &turn.commands {
+        for command in &input.commands {
             self.hear_server(command.command_id);
         }
         // Renewals apply to everything that was alive at the entry before.
-        for command in turn.commands.iter().filter(|c| is_renewal(c)) {
+        for command in input.commands.iter().filter(|c| is_renewal(c)) {
             self.hear(command, now, &seen, &mut said);
         }
         self.now = now;
-        let others = turn.commands.iter().filter(|c| !is_renewal(c));
+        let others = input.commands.iter().filter(|c| !is_renewal(c));
         let first = seen.until(others.clone().next().map(|command| command.command_id));
         for nth in 0..self.zones.len() {
             let limits = self.limits;

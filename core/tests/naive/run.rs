@@ -2,10 +2,10 @@
 
 use crate::book::Book;
 use crate::draw::{self, Ask, Asked, Gap, Step, Who};
+use crate::input::{Input, Kind};
 use crate::invariants::{self, Broken, Ledger};
 use crate::model::Model;
 use crate::observe::{Observation, reads_agree};
-use crate::queue_key::{Kind, QueueKey};
 use crate::words::{self, WORDS};
 use core::time::Duration;
 use proptest::prelude::*;
@@ -66,7 +66,7 @@ struct World {
     rounds: u64,
     met: Met,
     /// The entries with their events. The latest are shown with a broken promise.
-    told: Vec<(QueueKey, Vec<Event>)>,
+    told: Vec<(Input, Vec<Event>)>,
 }
 
 impl World {
@@ -119,30 +119,30 @@ impl World {
         let now = self.machine.stamp().as_nanos().max(stamp);
         let commands = asks.iter().filter_map(|ask| self.book.command(ask, now));
         let commands = commands.collect();
-        self.apply(&QueueKey {
+        self.apply(&Input {
             kind,
             stamp,
             commands,
         })
     }
 
-    fn apply(&mut self, turn: &QueueKey) -> Result<(), Broken> {
+    fn apply(&mut self, input: &Input) -> Result<(), Broken> {
         self.slot += 1;
-        self.rounds += u64::from(turn.kind == Kind::Lead);
+        self.rounds += u64::from(input.kind == Kind::Lead);
         let mut events = Vec::new();
-        let entry = turn.entry(self.rounds, self.level);
+        let entry = input.entry(self.rounds, self.level);
         self.machine
             .apply(Slot::new(self.slot), &entry, &mut events);
-        self.book.hear(&turn.commands, &events);
-        self.meet(turn, &events);
-        self.told.push((turn.clone(), events.clone()));
+        self.book.hear(&input.commands, &events);
+        self.meet(input, &events);
+        self.told.push((input.clone(), events.clone()));
         let after = Observation::of(&self.machine, &self.book.known);
         let settled = self
             .machine
             .next_deadline()
             .is_none_or(|due| due > self.machine.stamp());
         let seen = invariants::Step {
-            turn,
+            input,
             events: &events,
             before: &self.before,
             after: &after,
@@ -158,7 +158,7 @@ impl World {
                 .map_err(|shown| Broken("reads of one position agree", shown))?;
         }
         if let Some(model) = &mut self.model {
-            let told = model.apply(turn, &events, &after);
+            let told = model.apply(input, &events, &after);
             same_events(&told, &events)?;
             let shown = model.observe(&self.book.known).in_order();
             same("the model sees the same", &shown, &after)?;
@@ -216,9 +216,9 @@ impl World {
         }
     }
 
-    fn meet(&mut self, turn: &QueueKey, events: &[Event]) {
+    fn meet(&mut self, input: &Input, events: &[Event]) {
         for event in events {
-            *self.met.entry(words::word(turn, event)).or_default() += 1;
+            *self.met.entry(words::word(input, event)).or_default() += 1;
         }
     }
 }
@@ -261,9 +261,9 @@ pub(crate) fn same<T: Eq + core::fmt::Debug>(
 }
 
 /// An entry and its events, as text.
-fn tell(slot: usize, turn: &QueueKey, events: &[Event]) -> String {
-    let mut told = format!("{slot} {:?} at {}", turn.kind, turn.stamp);
-    for command in &turn.commands {
+fn tell(slot: usize, input: &Input, events: &[Event]) -> String {
+    let mut told = format!("{slot} {:?} at {}", input.kind, input.stamp);
+    for command in &input.commands {
         told += &format!(
             "\n    {} {:?} {:?}",
             command.zone, command.client, command.operation
@@ -278,10 +278,10 @@ fn tell(slot: usize, turn: &QueueKey, events: &[Event]) -> String {
 /// Adds the latest entries to a broken promise.
 pub(crate) fn after_entries(
     Broken(promise, shown): Broken,
-    told: &[(QueueKey, Vec<Event>)],
+    told: &[(Input, Vec<Event>)],
 ) -> Broken {
     let latest = (1..).zip(told).skip(told.len().saturating_sub(TOLD));
-    let latest = latest.map(|(slot, (turn, events))| tell(slot, turn, events));
+    let latest = latest.map(|(slot, (input, events))| tell(slot, input, events));
     let told = latest.collect::<Vec<_>>().join("\n");
     Broken(promise, format!("{shown}\n{told}"))
 }

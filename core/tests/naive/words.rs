@@ -1,7 +1,7 @@
 //! Names for all events, so that a test can check that each occurs.
 
+use crate::input::Input;
 use crate::model::commands::answer_word;
-use crate::queue_key::QueueKey;
 use tenure_core::machine::answer::{Answer, Event, Loss, Refusal, Table};
 use tenure_core::machine::command::{Client, Command, Operation};
 
@@ -114,11 +114,11 @@ pub(crate) const WORDS: &[&str] = &[
 ];
 
 /// The name of an event. Some refusals have several names, for different commands.
-pub(crate) fn word(turn: &QueueKey, event: &Event) -> String {
+pub(crate) fn word(input: &Input, event: &Event) -> String {
     let word = match event {
         Event::Ended { answer, .. } => return format!("wait ended: {}", answer_word(answer)),
         Event::Answered { answer, .. } => {
-            let asked = turn.command_of(event);
+            let asked = input.command_of(event);
             let special = asked.and_then(|command| special_word(command, answer));
             special.unwrap_or_else(|| answer_word(answer))
         }

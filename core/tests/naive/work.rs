@@ -19,8 +19,8 @@ mod items;
 mod ledger;
 mod rules;
 
+use crate::input::{Input, Kind};
 use crate::invariants::{Broken, Checked, hold};
-use crate::queue_key::{Kind, QueueKey};
 use crate::run::{Met, after_entries, cluster, failed, restored, same};
 use crate::words;
 use book::Book;
@@ -91,7 +91,7 @@ struct World {
     book: Book,
     ledger: Ledger,
     /// The entries with their events. The latest are shown with a broken promise.
-    told: Vec<(QueueKey, Vec<Event>)>,
+    told: Vec<(Input, Vec<Event>)>,
 }
 
 impl World {
@@ -133,29 +133,32 @@ impl World {
 
     fn apply(&mut self, kind: Kind, stamp: u64, asks: &[Ask]) -> Checked {
         let commands = self.book.commands(asks, &self.machine);
-        let turn = QueueKey {
+        let input = Input {
             kind,
             stamp,
             commands,
         };
-        let (slot, entry) = (self.machine.applied().next(), turn.entry(1, Level::IN_TIME));
+        let (slot, entry) = (
+            self.machine.applied().next(),
+            input.entry(1, Level::IN_TIME),
+        );
         let (mut events, mut again) = (Vec::new(), Vec::new());
         self.machine.apply(slot, &entry, &mut events);
-        self.told.push((turn.clone(), events.clone()));
+        self.told.push((input.clone(), events.clone()));
         let audit = self.machine.audit();
         hold(audit.is_ok(), "the tables agree", || format!("{audit:?}"))?;
         self.twin.apply(slot, &entry, &mut again);
         same("seeds and snapshots change no event", &events, &again)?;
         self.finish_snapshot(entry)?;
         let items = items_of(&self.machine);
-        self.book.hear(&turn, &events, &self.machine, &items);
+        self.book.hear(&input, &events, &self.machine, &items);
         for event in &events {
-            self.ledger.meet(&words::word(&turn, event));
+            self.ledger.meet(&words::word(&input, event));
         }
         if self.pace == Pace::Wild {
             return Ok(());
         }
-        self.ledger.check(&turn, &events, &self.machine, &items)
+        self.ledger.check(&input, &events, &self.machine, &items)
     }
 
     /// Replaces the twin with its snapshot and the entries since, when there are enough of them.

@@ -238,7 +238,7 @@ impl Ledger {
 
     /// Records the latest start of each server.
     pub(super) fn hear_servers(&mut self, step: &Step<'_>) {
-        for command_id in step.turn.commands.iter().map(|command| command.command_id) {
+        for command_id in step.input.commands.iter().map(|command| command.command_id) {
             match self
                 .boots
                 .iter_mut()
@@ -258,7 +258,7 @@ impl Ledger {
             Operation::CallerLeft { ticket, .. } => *ticket == waiting.id,
             _ => false,
         };
-        let is_asked = step.turn.commands.iter().any(ends_it);
+        let is_asked = step.input.commands.iter().any(ends_it);
         let runs =
             |command_id: &CommandId| self.boots.contains(&(command_id.node, command_id.boot));
         let is_connected = waiting.converts.is_none()
@@ -279,7 +279,7 @@ impl Ledger {
         let mut events = step.events.iter();
         let passed_over = passed_over
             || events.any(|event| matches!(event, Event::PassedOver { ticket } if *ticket == id));
-        let mut commands = step.turn.commands.iter();
+        let mut commands = step.input.commands.iter();
         !passed_over
             && !commands.any(
                 |one| matches!(one.operation, Operation::CallerLeft { ticket, .. } if ticket == id),

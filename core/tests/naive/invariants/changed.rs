@@ -84,7 +84,7 @@ impl Ledger {
     /// Checks that an operator took exactly the grant that it named. The session of the holder will
     /// learn of it.
     pub(super) fn hear_force(&mut self, step: &Step<'_>, held: &Held) -> Checked {
-        let mut commands = step.turn.commands.iter();
+        let mut commands = step.input.commands.iter();
         let asked = commands.any(|command| {
             let Operation::Force(force) = &command.operation else {
                 return false;

@@ -417,7 +417,7 @@ impl Ledger {
     fn hear_kill(&mut self, step: &Step<'_>, session: SessionId) -> Checked {
         let lived = self.sessions.iter().any(|one| one.id == session);
         self.sessions.retain(|one| one.id != session);
-        let mut commands = step.turn.commands.iter();
+        let mut commands = step.input.commands.iter();
         let asked = commands.any(
             |command| matches!(&command.operation, Operation::Kill(kill) if kill.session == session),
         );

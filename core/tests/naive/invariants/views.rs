@@ -111,7 +111,7 @@ impl Ledger {
             }
         }
         let key = &lock.key;
-        let mut commands = step.turn.commands.iter().map(|command| &command.operation);
+        let mut commands = step.input.commands.iter().map(|command| &command.operation);
         let shrinks =
             commands.any(|one| matches!(one, Operation::Resize { key: of, .. } if of == key));
         let was = step.before.lock(zone, key);

@@ -3,7 +3,7 @@
 use super::draw::{Ask, Dice, Verb};
 use super::{Pace, QUEUES, ZONE};
 use crate::book::{cause, command};
-use crate::queue_key::QueueKey;
+use crate::input::Input;
 use bytes::Bytes;
 use tenure_core::config::{Access, Change};
 use tenure_core::ids::{ItemId, NodeId, RequestId, RequestSeq, SessionId, TicketId};
@@ -72,7 +72,7 @@ impl Book {
     /// Updates what the clients know after an entry.
     pub(super) fn hear(
         &mut self,
-        turn: &QueueKey,
+        input: &Input,
         events: &[Event],
         machine: &Machine,
         items: &[ItemView],
@@ -81,7 +81,7 @@ impl Book {
             let (Event::Answered { answer, .. } | Event::Ended { answer, .. }) = event else {
                 continue;
             };
-            match (answer, turn.command_of(event)) {
+            match (answer, input.command_of(event)) {
                 (Answer::Granted(grant), _) => {
                     self.grants.retain(|known| known.fence != grant.fence);
                     self.grants.push(grant.clone());

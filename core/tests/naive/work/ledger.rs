@@ -9,8 +9,8 @@ mod settled;
 use super::items::Items;
 use super::rules::{Need, Rules};
 use super::{MS, Pace, ZONE};
+use crate::input::Input;
 use crate::invariants::{Checked, hold};
-use crate::queue_key::QueueKey;
 use crate::run::{Met, same};
 use accounts::Accounts;
 use claims::Claim;
@@ -83,7 +83,7 @@ impl Ledger {
     /// Follows an entry. `machine` and `items` show the state after it.
     pub(super) fn check(
         &mut self,
-        turn: &QueueKey,
+        input: &Input,
         events: &[Event],
         machine: &Machine,
         items: &[ItemView],
@@ -95,10 +95,10 @@ impl Ledger {
             .retain(|held| held.free_from.is_none_or(|from| from > now));
         let mut rest = events;
         while !rest.is_empty() {
-            let count = rest.iter().take_while(|it| turn.command_of(it).is_none());
+            let count = rest.iter().take_while(|it| input.command_of(it).is_none());
             let count = count.count();
             let answered = rest.get(count).and_then(|event| match event {
-                Event::Answered { answer, .. } => turn.command_of(event).zip(Some(answer)),
+                Event::Answered { answer, .. } => input.command_of(event).zip(Some(answer)),
                 _ => None,
             });
             let has_one_cause = answered.is_some_and(|(command, _)| has_one_effect(command));

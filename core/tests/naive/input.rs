@@ -17,7 +17,7 @@ pub(crate) enum Kind {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct QueueKey {
+pub(crate) struct Input {
     pub(crate) kind: Kind,
     /// The leader's agreed time, in nanoseconds.
     pub(crate) stamp: u64,
@@ -27,7 +27,7 @@ pub(crate) struct QueueKey {
 /// Fences begin above this.
 pub(crate) const FENCE_FLOOR: Fence = Fence::new(1 << 20);
 
-impl QueueKey {
+impl Input {
     /// The command that an event answers, if it is an answer.
     pub(crate) fn command_of(&self, event: &Event) -> Option<&Command> {
         let Event::Answered { command_id, .. } = event else {
