@@ -128,7 +128,7 @@ fn a_new_server_of_another_cluster_waits_and_says_who_refuses_it() {
     let refused = |line: &str| {
         let words = [
             "waiting for server",
-            "refuses this one: the peer belongs to cluster",
+            "refuses this one: the refused server belongs to cluster",
         ];
         words.iter().all(|word| line.contains(word)).then_some(())
     };

@@ -15,6 +15,10 @@ const KEEP_THE_KEY: &str = "\
 The token key is not in the backup. Keep it separately: it is token.key in a server's data \
 directory, or the `token_key` file.";
 
+/// What an operator can do if the cluster gives no backup.
+const WITHOUT_MAJORITY: &str = "\
+If a majority is lost for good, stop a remaining server, and save what it has with --data DIR";
+
 /// The commands of `snapshot`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum SnapshotVerb {
@@ -89,7 +93,7 @@ async fn save(args: &SaveArgs) -> Result<Backup, Exit> {
         })?;
     } else {
         let saved = web::download(&args.view.service, "/v1/snapshot", unfinished.as_file_mut());
-        saved.await?.map_err(&failed)?;
+        saved.await.map_err(with_way_out)?.map_err(&failed)?;
     }
     unfinished.as_file().sync_all().map_err(&failed)?;
     let backup = Backup::read(unfinished.path()).map_err(Exit::refused)?;
@@ -98,6 +102,14 @@ async fn save(args: &SaveArgs) -> Result<Backup, Exit> {
         .map_err(|kept| failed(kept.error))?;
     let synced = File::open(folder).and_then(|folder| folder.sync_all());
     synced.map(|()| backup).map_err(failed)
+}
+
+/// Adds advice to the error of servers that run, but can't serve.
+fn with_way_out(mut exit: Exit) -> Exit {
+    if exit.code == Code::NoService && exit.has_reason {
+        exit.message += &format!(". {WITHOUT_MAJORITY}");
+    }
+    exit
 }
 
 fn show(backup: &Backup, output: Output) -> Result<(), Exit> {

@@ -58,8 +58,8 @@ pub enum JoinError {
     /// The member at this address refuses the server. The text has the reason and its code.
     #[error("{0} does not let this server join: {1}")]
     Refused(SocketAddr, String),
-    /// No member answered in time. The text is the last error.
-    #[error("no member of the cluster answers; the last error: {0}")]
+    /// No member answered in time, or no operator approved the server. The text is the last error.
+    #[error("this server could not join within {PATIENCE:?}; the last error: {0}")]
     NoAnswer(String),
 }
 

@@ -75,7 +75,7 @@ pub(crate) async fn serve_patiently(
                 Err(CloseReason::Io(error)) => {
                     tracing::debug!(%from, %error, "a client disconnected")
                 }
-                Err(error @ CloseReason::Unproved) => {
+                Err(error @ (CloseReason::Unproved | CloseReason::Tls)) => {
                     tracing::debug!(%from, "closing the connection of a client: {error}")
                 }
                 Err(CloseReason::Stopped(_)) => {}
@@ -98,11 +98,18 @@ pub async fn turn_away(listener: &Listener, mut waits: watch::Receiver<String>) 
     }
 }
 
+/// The first bytes of a TLS client (RFC 8446, section 5.1). They also are an unknown command, which
+/// a server must skip.
+const TLS_HANDSHAKE: [u8; 2] = [22, 3];
+
 /// Why the server closed a connection.
 #[derive(Debug, thiserror::Error)]
 enum CloseReason {
     #[error("it did not authenticate")]
     Unproved,
+    /// On loopback a client tries TLS first, and then connects again without it.
+    #[error("it began a TLS handshake, and this server uses no TLS")]
+    Tls,
     #[error(transparent)]
     Stream(#[from] StreamError),
     #[error(transparent)]
@@ -188,6 +195,7 @@ async fn read(
     let mut asked: Vec<Asked> = Vec::new();
     // When the client must have authenticated, if it has not done so yet.
     let mut deadline = None;
+    let mut began_as_tls = None;
     loop {
         let user = caller.user();
         let is_anonymous = {
@@ -220,6 +228,7 @@ async fn read(
         if count == 0 {
             return Ok(());
         }
+        let is_tls = *began_as_tls.get_or_insert(input.starts_with(&TLS_HANDSHAKE));
         let mut read = Ok(());
         let take = |out: &mut BytesMut| {
             let mut edge = lock(&shared.edge);
@@ -236,6 +245,9 @@ async fn read(
             }
         }
         shared.speaker.flush();
+        if is_tls && read.is_err() {
+            return Err(CloseReason::Tls);
+        }
         read?;
     }
 }

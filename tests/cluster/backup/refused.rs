@@ -74,3 +74,17 @@ fn a_restore_needs_a_token_key_and_says_if_it_is_another_one() {
     fs::write(old.config_file(1), without_key).expect("there is room");
     assert_no_restore(&old, &file, "a backup has no token key");
 }
+
+#[test]
+fn a_backup_that_fails_for_lost_servers_names_the_next_source() {
+    let mut old = Members::new(3);
+    old.start_all();
+    old.leader(PATIENCE);
+    (2..=3).for_each(|member| old.kill(member));
+    let (file, data) = (old.path().join("tenure.backup"), old.data(2));
+    let from_cluster = ["save", "--endpoints", &old.client(1).to_string()];
+    assert_refused(&snapshot(&from_cluster, &file), 75, "with --data DIR");
+    fs::write(data.join("superblock"), "damaged").expect("there is room");
+    let from_data = ["save", "--data", data.to_str().expect("it is text")];
+    assert_refused(&snapshot(&from_data, &file), 70, "of another server");
+}

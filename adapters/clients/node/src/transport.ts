@@ -12,6 +12,7 @@ const PAUSE_MS = { first: 50, most: 500 };
 const OPEN_ATTEMPTS = 3;
 /** The servers remember an `Idempotency-Key` for a minute. */
 const KEY_MS = 50_000;
+const NO_SERVER = "no server listens (set `urls` or TENURE_URLS, or run `tenure serve --dev`)";
 
 export interface Request {
     method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
@@ -155,7 +156,8 @@ export class Transport {
             // The error for a host with several addresses has only a code.
             return `${server.origin}: ${failure?.message.trim() || failure?.code || "no answer"}`;
         });
-        return new Unavailable(`no server served the request: ${each.join("; ")}`);
+        const hasNone = this.#servers.every((server) => failures.get(server)?.code === "ECONNREFUSED");
+        return new Unavailable(`${hasNone ? NO_SERVER : "no server served the request"}: ${each.join("; ")}`);
     }
 }
 

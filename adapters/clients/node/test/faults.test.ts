@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -131,4 +132,12 @@ test("neither a lock without renewals nor the withdrawal of a claim keeps a prog
         timeout: 30_000,
     });
     assert.equal(ran.stdout, "TimeoutError\n");
+});
+
+test("without a server the error says how to get one", async () => {
+    const server = createServer();
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const urls = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+    await once(server.close(), "close");
+    await assert.rejects(new Client({ urls, patience: "1s" }).leader("a"), /serve --dev/);
 });

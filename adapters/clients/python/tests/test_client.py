@@ -5,6 +5,7 @@ import importlib.resources
 import json
 import os
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -189,6 +190,12 @@ class Threads(unittest.TestCase):
         host, _, port = URL.rpartition(":")
         client = tenure.Client(f"{host}:{int(port) + 1}", patience=5)
         self.assertRaisesRegex(tenure.Unavailable, "native port", client.leader, self.name)
+
+    def test_without_a_server_the_error_says_how_to_get_one(self) -> None:
+        with socket.socket() as closed:
+            closed.bind(("127.0.0.1", 0))
+            client = tenure.Client(f"127.0.0.1:{closed.getsockname()[1]}", patience=1)
+            self.assertRaisesRegex(tenure.Unavailable, "serve --dev", client.leader, self.name)
 
     def test_dots_are_names(self) -> None:
         with self.client.lock("..") as lock:

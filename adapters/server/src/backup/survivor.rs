@@ -26,7 +26,7 @@ pub enum SurvivorError {
     #[error("{0}: stop the server first, or leave out --data to ask the running cluster")]
     InUse(DiskError),
     /// The directory is damaged or unreadable.
-    #[error(transparent)]
+    #[error("{0}. Use the data directory of another server, or an earlier backup")]
     Data(StartError),
     /// The backup can't be written.
     #[error(transparent)]

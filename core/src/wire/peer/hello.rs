@@ -76,7 +76,7 @@ impl Hello {
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error, Serialize, Deserialize)]
 pub enum HelloRefusal {
     /// The two servers have different protocol versions.
-    #[error("the peer uses protocol version {found}, and this server version {expected}")]
+    #[error("the refused server uses protocol version {found}, and the other one {expected}")]
     Version {
         /// The refusing server's version.
         expected: u8,
@@ -84,7 +84,7 @@ pub enum HelloRefusal {
         found: u8,
     },
     /// The peer belongs to another cluster, so an address or a cluster name is wrong.
-    #[error("the peer belongs to cluster {found}, and this server to {expected}")]
+    #[error("the refused server belongs to cluster {found}, and the other one to {expected}")]
     Cluster {
         /// The refusing server's cluster.
         expected: ClusterId,
@@ -98,7 +98,7 @@ pub enum HelloRefusal {
         node: NodeId,
     },
     /// The peer wanted to reach another member, so an address is wrong.
-    #[error("the peer expects server {found} here, but this is server {expected}")]
+    #[error("the address of server {found} leads to server {expected}")]
     NotMe {
         /// The refusing server's number.
         expected: NodeId,
@@ -132,7 +132,7 @@ pub enum HelloRefusal {
     /// The shared configurations have different histories. One of the servers belongs to another
     /// cluster with the same name, or was restored from data that this cluster never had.
     #[error(
-        "the configurations have different histories: the peer is at {found}, which this server, at {expected}, does not know"
+        "the configurations have different histories: the refused server is at {found}, which the other one, at {expected}, does not know"
     )]
     Forked {
         /// The refusing server's configuration.

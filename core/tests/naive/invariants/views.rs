@@ -205,6 +205,14 @@ fn a_refusal_changes_nothing(step: &Step<'_>) -> Checked {
     if !step.settled || !step.events.iter().all(refused) {
         return Ok(());
     }
+    // An offer to a session without a client ends without an event, since no server waits for one.
+    let lapsed = |(zone, id, view): &(ZoneId, TicketId, TicketView)| {
+        let waits = step.after.ticket(*zone, *id);
+        view.offered && view.session.is_some() && waits.is_some_and(|view| !view.offered)
+    };
+    if step.before.tickets.iter().any(lapsed) {
+        return Ok(());
+    }
     let before = step.before.clone().without_time();
     let after = step.after.clone().without_time();
     // Nothing changes without an event either.

@@ -203,7 +203,7 @@ impl Zone {
                 let silent = server.and_then(|server| server.silent);
                 silent.is_none_or(|since| since == now && was_offered)
             };
-            ticket.callers.returns || ticket.callers.servers.iter().any(answers)
+            ticket.callers.returns || self.servers_with(&ticket.callers).iter().any(answers)
         };
         if !is_there {
             self.pass_over(ticket.id, now, limits, said);

@@ -1,6 +1,7 @@
 """Sends a request to one server after another until one knows the outcome."""
 
 import asyncio
+import errno
 import json
 import os
 import uuid
@@ -25,6 +26,7 @@ _CLOSING = 5.0
 _REUSE = 50.0
 # A server forgets a key after 60 s, and a request takes effect within 10 s.
 _KEY_LASTS = 50.0
+_NO_SERVER = "no server listens (set `urls` or TENURE_URLS, or run `tenure serve --dev`)"
 
 
 def new_key() -> str:
@@ -65,10 +67,13 @@ class Answer:
 class _Undecided(Exception):
     """An attempt did not tell the outcome."""
 
-    def __init__(self, why: str, pause: float = 0, is_untrusted: bool = False) -> None:
+    def __init__(
+        self, why: str, pause: float = 0, is_untrusted: bool = False, is_refused: bool = False
+    ) -> None:
         super().__init__(why)
         self.pause = pause
         self.is_untrusted = is_untrusted
+        self.is_refused = is_refused
 
 
 class Pool:
@@ -179,7 +184,9 @@ class Servers:
             for attempt in attempts:
                 attempt.cancel()
         why = (f"{url}: {failures.get(at, 'no answer')}" for at, url in enumerate(self.urls))
-        raise Unavailable("unavailable", f"no server served the request: {'; '.join(why)}")
+        has_none = sum(failure.is_refused for failure in failures.values()) == len(self.urls)
+        what = _NO_SERVER if has_none else "no server served the request"
+        raise Unavailable("unavailable", f"{what}: {'; '.join(why)}")
 
     async def _attempt(self, url: str, request: Request) -> Answer | _Undecided:
         headers = {
@@ -211,7 +218,8 @@ class Servers:
         except aiohttp.ClientResponseError:
             return _Undecided("its answer is not HTTP: is this the native port?")
         except (aiohttp.ClientError, OSError) as error:
-            return _Undecided(str(error) or type(error).__name__)
+            is_refused = getattr(error, "errno", None) == errno.ECONNREFUSED
+            return _Undecided(str(error) or type(error).__name__, is_refused=is_refused)
         return _read(request, response, content, sent)
 
 
