@@ -23,6 +23,9 @@ use workshop::Workshop;
 const SECONDS: u64 = 120;
 /// The number of mutants that a commit hunts besides the first one.
 const ON_TURN: usize = 2;
+/// A commit hunts only mutants that were found within so many CPU seconds. The time of a hunt is
+/// random, so a slower one would sometimes survive.
+const QUICK_SECONDS: f64 = 0.3;
 
 #[derive(Debug, Default)]
 struct Options {
@@ -105,7 +108,8 @@ pub fn table_path() -> PathBuf {
 }
 
 fn hunt_all(options: &Options) -> Result<usize, String> {
-    let workshop = Workshop::new()?;
+    // The mutants of a commit are found so soon that optimizing them would take longer than the hunt.
+    let workshop = Workshop::new(options.rotation.is_none())?;
     let table = if options.table {
         table_path()
     } else {
@@ -155,7 +159,12 @@ fn hunt_all(options: &Options) -> Result<usize, String> {
 }
 
 /// The mutants that the options select.
-fn chosen(options: &Options, patches: Vec<(String, PathBuf)>) -> Result<Vec<Mutant>, String> {
+fn chosen(options: &Options, mut patches: Vec<(String, PathBuf)>) -> Result<Vec<Mutant>, String> {
+    if options.rotation.is_some() {
+        let mut quick = read_table(&table_path());
+        quick.retain(|it| it.cpu_s.parse().is_ok_and(|cpu: f64| cpu <= QUICK_SECONDS));
+        patches.retain(|(name, _)| quick.iter().any(|it| it.name == *name));
+    }
     let turn = options.rotation.map(|turn| on_turn(patches.len(), turn));
     let is_chosen = |(index, (name, _)): &(usize, (String, PathBuf))| {
         let only = options.only.as_ref();
@@ -264,6 +273,23 @@ mod tests {
         assert_eq!(patch("why: no seed finds it\n", "there", "new"), meant);
         assert_ne!(patch("scenario: calm\n", "here", "new"), meant);
         assert_ne!(patch("", "here", "newer"), meant);
+    }
+
+    #[test]
+    fn a_commit_hunts_the_canary_and_other_quick_mutants() {
+        let (all, table) = (patches().unwrap(), read_table(&table_path()));
+        for commit in 0..20 {
+            let options = Options {
+                rotation: Some(commit),
+                ..Options::default()
+            };
+            let hunted = chosen(&options, all.clone()).unwrap();
+            assert_eq!(hunted[0].name, all[0].0);
+            for mutant in hunted {
+                let found = table.iter().find(|it| it.name == mutant.name).unwrap();
+                assert!(found.cpu_s.parse::<f64>().unwrap() <= QUICK_SECONDS);
+            }
+        }
     }
 
     #[test]

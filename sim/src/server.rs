@@ -148,11 +148,6 @@ struct Reign {
 }
 
 impl Process {
-    /// Whether a write to the log or the superblock is in progress.
-    pub const fn is_storing(&self) -> bool {
-        self.storage.is_syncing() || self.storage.is_promising()
-    }
-
     /// For how long something has waited for the log while this server led and was not busy
     /// otherwise.
     pub fn delays(&self) -> Duration {

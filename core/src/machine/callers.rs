@@ -297,6 +297,12 @@ impl Machine {
             self.abandon(at, events);
             self.wake(false, events);
         }
+        // Its wait may have ended during an offer.
+        let found = self.tickets.named(zone, &id);
+        if let Some(at) = found.filter(|at| !self.is_ticket_alive(self.tickets.at(*at))) {
+            self.fail(at, events);
+            self.wake(false, events);
+        }
         // The claim may have been served, or have ended.
         Ok(match self.tickets.get(zone, &id) {
             Some(ticket) => Answer::Queued {

@@ -303,7 +303,7 @@ pub(crate) fn failed(Broken(promise, shown): Broken) -> TestCaseError {
 }
 
 proptest! {
-    #![proptest_config(Config { cases: if cfg!(feature = "long-tests") { 80 } else { 10 }, max_shrink_time: 20_000, max_shrink_iters: 20_000, failure_persistence: None, ..Config::default() })]
+    #![proptest_config(Config { cases: 80, max_shrink_time: 20_000, max_shrink_iters: 20_000, failure_persistence: None, ..Config::default() })]
 
     #[test]
     fn the_machine_does_what_was_promised(level in draw::level(), steps in draw::steps(1..400)) {

@@ -214,7 +214,7 @@ fn run(pace: Pace, steps: &[Step]) -> Result<Met, Broken> {
 /// `PROPTEST_RNG_SEED` and `PROPTEST_CASES` choose other histories for the property tests.
 fn config() -> Config {
     Config {
-        cases: if cfg!(feature = "long-tests") { 30 } else { 1 },
+        cases: 30,
         rng_seed: RngSeed::Fixed(7),
         max_shrink_time: 20_000,
         max_shrink_iters: 20_000,

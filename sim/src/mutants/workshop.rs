@@ -16,6 +16,7 @@ const SIGKILL: i32 = 9;
 pub(super) struct Workshop {
     pub(super) home: PathBuf,
     tree: PathBuf,
+    optimizes: bool,
 }
 
 fn say(error: impl std::fmt::Display) -> String {
@@ -56,7 +57,7 @@ fn keep_only(folder: &Path, known: &BTreeSet<PathBuf>) -> Result<(), String> {
 }
 
 impl Workshop {
-    pub(super) fn new() -> Result<Self, String> {
+    pub(super) fn new(optimizes: bool) -> Result<Self, String> {
         let home = root().join("target/mutants");
         let tree = home.join("tree");
         fs::create_dir_all(&tree).map_err(say)?;
@@ -64,7 +65,11 @@ impl Workshop {
             // With its own repository, `git apply` takes this folder for the root of the tree.
             run(Command::new("git").args(["init", "-q"]).current_dir(&tree))?;
         }
-        Ok(Self { home, tree })
+        Ok(Self {
+            home,
+            tree,
+            optimizes,
+        })
     }
 
     /// Copies the files that git knows, with their present content, and no others.
@@ -159,13 +164,13 @@ impl Workshop {
             "--bin",
             "sim",
         ]);
+        let level = if self.optimizes { "1" } else { "0" };
         let built = run(cargo
             .env("CARGO_TARGET_DIR", self.home.join("build"))
             // Most mutants are found within seconds, so a quick build matters more than a fast
             // program.
-            .env("CARGO_INCREMENTAL", "1")
-            .env("CARGO_PROFILE_RELEASE_OPT_LEVEL", "1")
-            .env("CARGO_PROFILE_RELEASE_DEBUG", "0")
+            .env("CARGO_INCREMENTAL", level)
+            .env("CARGO_PROFILE_RELEASE_OPT_LEVEL", level)
             .env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "256")
             .current_dir(&self.tree))?;
         if built.status.success() {

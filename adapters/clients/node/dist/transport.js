@@ -9,6 +9,7 @@ const PAUSE_MS = { first: 50, most: 500 };
 const OPEN_ATTEMPTS = 3;
 /** The servers remember an `Idempotency-Key` for a minute. */
 const KEY_MS = 50_000;
+const NO_SERVER = "no server listens (set `urls` or TENURE_URLS, or run `tenure serve --dev`)";
 /** The address of a lock within its zone. The names `.` and `..` need quotes there. */
 export function lockPath(name) {
     if (typeof name !== "string" || name === "")
@@ -105,7 +106,8 @@ export class Transport {
             // The error for a host with several addresses has only a code.
             return `${server.origin}: ${failure?.message.trim() || failure?.code || "no answer"}`;
         });
-        return new Unavailable(`no server served the request: ${each.join("; ")}`);
+        const hasNone = this.#servers.every((server) => failures.get(server)?.code === "ECONNREFUSED");
+        return new Unavailable(`${hasNone ? NO_SERVER : "no server served the request"}: ${each.join("; ")}`);
     }
 }
 /** Removes and returns the first attempt that ends within `ms`. */

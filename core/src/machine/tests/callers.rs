@@ -406,3 +406,16 @@ fn a_claim_of_a_session_keeps_its_position_if_its_client_leaves_during_an_offer(
     let has_it = |event: &Event| matches!(event, Event::Ended { ticket: own, answer: Answer::Granted(_) } if *own == ticket);
     assert!(events.iter().any(has_it), "{events:?}");
 }
+
+#[test]
+fn a_claim_whose_wait_ended_during_its_offer_ends_when_its_client_leaves() {
+    let (mut world, alice) = held();
+    let (late, _) = world.queued(key(1), acquire("a", Exclusive, LEASE, 100));
+    world.waits(key(2));
+    world.waits(key(3));
+    assert_eq!(world.free(alice), [Event::Offered { ticket: late }]);
+    world.pass(200);
+    let events = world.left(late, false);
+    let has_ended = |event: &Event| matches!(event, Event::Ended { ticket, .. } if *ticket == late);
+    assert!(events.iter().any(has_ended), "{events:?}");
+}

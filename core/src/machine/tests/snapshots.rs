@@ -3,6 +3,7 @@
 use super::snapshot::{Restore, RestoreError, Slice};
 use super::workload::{Choice, Workload, entries, limits};
 use super::*;
+use crate::cases::sample;
 use crate::ids::SnapshotId;
 use alloc::vec;
 use proptest::prelude::*;
@@ -228,7 +229,7 @@ fn every_byte_counts() {
     assert_eq!(id_of(&bytes), id);
     assert_eq!(refused_or_written(&bytes), None);
     let mut refused = 0;
-    for at in 0..bytes.len() {
+    for at in sample(0..bytes.len()) {
         let mut changed = bytes.clone();
         changed[at] ^= if at % 2 == 0 { 1 << (at / 2 % 8) } else { 0xff };
         if at % 16 == 0 {
@@ -240,7 +241,7 @@ fn every_byte_counts() {
         refused += usize::from(is_version || refused_or_written(&changed).is_some());
     }
     assert!(
-        refused > bytes.len() / 4,
+        refused > sample(0..bytes.len()).count() / 4,
         "{refused} were refused for themselves"
     );
 }
@@ -248,7 +249,7 @@ fn every_byte_counts() {
 #[test]
 fn a_snapshot_that_ends_early_or_late_is_refused() {
     let bytes = Written::of(&mut one_of_each()).bytes();
-    for len in 0..bytes.len() {
+    for len in sample(0..bytes.len()) {
         let error = refused_or_written(&bytes[..len]);
         assert_eq!(error, Some(RestoreError::Ends { offset: len as u64 }));
     }

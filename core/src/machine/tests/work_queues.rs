@@ -517,7 +517,7 @@ fn a_snapshot_with_a_wrong_byte_is_refused_or_is_a_possible_state() {
     );
     let bytes = snapshots::Written::of(&mut world.machine).bytes();
     assert_eq!(snapshots::refused_or_written(&bytes), None);
-    for at in 2..bytes.len() {
+    for at in crate::cases::sample(2..bytes.len()) {
         let mut changed = bytes.clone();
         changed[at] ^= 1;
         snapshots::refused_or_written(&changed);

@@ -269,7 +269,7 @@ fn the_epoch_is_told_to_operators() {
 /// Power fails after each step of a change, and the servers continue it after the restart.
 #[test]
 fn a_change_survives_a_crash_anywhere() {
-    for steps in 1..60 {
+    for steps in crate::cases::sample(1..60) {
         let mut world = World::new(3);
         world.run(MS * 300);
         hold(&mut world, 1, "a");

@@ -246,7 +246,12 @@ impl Zone {
         {
             return;
         }
-        for server in self.servers.iter_mut().filter(|one| one.node == by.node) {
+        self.come_back(id, by.node, now, limits);
+    }
+
+    /// Returns a claim that was passed over to its position, on the report of this server.
+    fn come_back(&mut self, id: TicketId, by: NodeId, now: Nanos, limits: &Limits) {
+        for server in self.servers.iter_mut().filter(|one| one.node == by) {
             server.silent = None;
         }
         self.stand_again(id, now, limits);
@@ -303,13 +308,13 @@ impl Zone {
         callers.returns |= returns;
         let later = |command_id: &CommandId| command_id.node != last.node || *command_id > last;
         callers.servers.retain(later);
-        let is_away = callers.are_away;
-        match self.has_client(id) {
-            true if returns && is_away => self.stand_again(id, now, limits),
-            true => {}
-            false if stays => {}
-            false if is_converted => self.offer_ends_soon(id, now),
-            false => self.pass_over(id, now, limits, said),
+        if returns && callers.are_away {
+            self.come_back(id, last.node, now, limits);
+        } else if !self.has_client(id) && !stays {
+            match is_converted {
+                true => self.offer_ends_soon(id, now),
+                false => self.pass_over(id, now, limits, said),
+            }
         }
         // Its wait may have ended during the offer.
         let mut all = self.tickets.iter();
