@@ -2,10 +2,12 @@
 //! server.
 
 use crate::run::{Running, assert_fails, free_ports, output, signal, tenure};
+use rustix::process::Signal;
 use std::fs;
 use std::net::TcpListener;
 use std::path::Path;
 use std::time::Instant;
+use tenure_tests::members::Members;
 
 fn text(path: &Path) -> &str {
     path.to_str().expect("the folder's name is text")
@@ -179,4 +181,15 @@ fn the_tls_of_development_servers_is_not_ignored_for_others() {
     let failed = output(&["serve", "--tls", "--config", "missing.toml"]);
     let error = String::from_utf8_lossy(&failed.stderr);
     assert!(error.contains("'--tls' cannot be used with"), "{error}");
+}
+
+/// With a token key the command line tries TLS first.
+#[test]
+fn an_operator_with_the_token_key_causes_no_warning_at_a_server_without_tls() {
+    let mut members = Members::found(1);
+    let listed = output(&["ls", "--root", text(&members.config_file(1))]);
+    assert!(listed.status.success(), "{listed:?}");
+    members.signal(1, Signal::TERM);
+    let (_, log) = members.ended(1);
+    assert!(!log.contains("closing the connection"), "{log}");
 }
