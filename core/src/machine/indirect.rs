@@ -20,7 +20,7 @@ use super::hold::Wanted;
 use super::key::{Key, KeyKind, LIMITS_NAME, TOLERATES_NAME, Value, is_counter};
 use super::parts::{Part, Parts};
 use super::queue_key::QueueKey;
-use super::state::{Outcome, QueueEntry, Ticket, TicketAction, WaitQueue};
+use super::state::{Lock, Outcome, QueueEntry, Ticket, TicketAction, WaitQueue};
 use super::table::Ref;
 use super::work_queue::Take;
 use super::{Machine, Origin};
@@ -155,9 +155,14 @@ impl Machine {
             return Err(self.limit_full(zone, queue_key, small));
         }
         for part in asked.iter() {
-            let lock = self.locks.named(zone, part.key.as_bytes());
-            lock.map_or(Ok(()), |lock| self.check_sharing(lock, part.mode))?;
-            parts.push(part.clone());
+            let mut part = part.clone();
+            if let Some(lock) = self.locks.named(zone, part.key.as_bytes()) {
+                if stands.is_some() {
+                    part.mode = self.resized(lock, part.mode);
+                }
+                self.check_sharing(lock, part.mode)?;
+            }
+            parts.push(part);
         }
         let is_blocked = |part: &&Part| !self.is_free_for(zone, queue_key, part);
         let present = parts
@@ -168,6 +173,18 @@ impl Machine {
             Some(part) => Resolved::Blocked(part.clone()),
             None => Resolved::free(parts, None),
         })
+    }
+
+    /// The mode of a waiting claim with the present capacity of its lock, if its permits fit that.
+    fn resized(&self, lock: Ref<Lock>, mode: Mode) -> Mode {
+        let lock = self.locks.at(lock);
+        let capacity = self.locks.capacity(lock);
+        match (mode, capacity.filter(|_| self.queues.is_used(lock))) {
+            (Mode::Permits { n, .. }, Some(capacity)) if n <= capacity => {
+                Mode::Permits { n, capacity }
+            }
+            _ => mode,
+        }
     }
 
     /// Decides whether a new indirect claim is served at once, waits, or is refused.

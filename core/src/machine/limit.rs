@@ -98,6 +98,9 @@ impl fmt::Display for LimitFull {
         let values = self.counter.without(LIMIT_NAME);
         let values = values.map(|key| key.to_string()).unwrap_or_default();
         write!(f, "limit {limit} allows {max} at once for {values}")?;
+        if used == 0 && max > 0 {
+            return f.write_str("; the claim asks for more permits");
+        }
         write!(f, "; in use: {used}")
     }
 }

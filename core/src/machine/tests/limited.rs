@@ -149,6 +149,45 @@ fn several_permits_fit_as_a_whole() {
 }
 
 #[test]
+fn an_unused_limit_says_that_a_claim_asks_for_too_many_permits() {
+    let mut world = World::new();
+    world.limit("cores", "repo", 5);
+    let refusal = world.refusal_of(Operation::Acquire(claim_of(WEB, 6, &[], 1000)));
+    let text = r#"limit cores allows 5 at once for {repo="web"}; the claim asks for more permits"#;
+    assert_eq!(refusal.to_string(), text);
+}
+
+#[test]
+fn a_waiting_claim_follows_a_resize_of_its_lock() {
+    let mut world = World::new();
+    let (key, permits) = (path("pool"), |n| Mode::Permits { n, capacity: 3 });
+    let claim = |n| {
+        let parts = [
+            (path("pool"), permits(n)),
+            (pairs(WEB).limited(1).unwrap(), Shared),
+        ];
+        let parts = Parts::new(parts.map(|(key, mode)| Part { key, mode }).into());
+        Operation::Acquire(Acquire {
+            wait_ms: 60_000,
+            ..Acquire::of(parts.unwrap(), LEASE)
+        })
+    };
+    let resize = |capacity| {
+        let key = key.clone();
+        Operation::Resize { key, capacity }
+    };
+    world.granted(Client::None, claim(3));
+    let [small, large] = [1, 3].map(|n| world.queued(Client::None, claim(n)).0);
+    assert_eq!(world.told(Client::None, resize(2)).1, []);
+    assert_eq!(offers(&world.told(Client::None, resize(4)).1), [small]);
+    world.confirmed(small);
+    world.restart();
+    let refused = Answer::Refused(Refusal::HasCapacity { capacity: 2 });
+    let (_, events) = world.told(Client::None, resize(2));
+    assert_eq!(ends(&events), [(large, refused)]);
+}
+
+#[test]
 fn all_matching_overrides_count_instead_of_their_limit() {
     let mut world = World::new();
     world.limit("per-repo", "repo", 1);
