@@ -30,9 +30,6 @@ use alloc::borrow::Cow;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-/// The number of channels that a search passes for the time in which a key is freed or granted.
-const PASSED_FOR_A_KEY: usize = 16;
-
 /// The locks of an indirect claim, as things are.
 #[derive(Debug)]
 pub(super) enum Resolved {
@@ -335,7 +332,6 @@ impl Machine {
         }
         let (zone, mut passed) = (self.tickets.at(at).zone, 0);
         let resolved = self.resolve_ticket((self.tickets.at(at), asked), &mut passed);
-        self.spend(passed / PASSED_FOR_A_KEY);
         self.budget.spend_channels(passed);
         let (parts, turn) = match resolved {
             Ok(Resolved::Free { parts, turn }) => (parts, turn),
@@ -344,6 +340,10 @@ impl Machine {
         };
         if self.shared.access(zone) == Access::Frozen {
             return self.end_ticket(at, Refusal::ZoneClosed, events);
+        }
+        if let Some(workers) = self.earlier_worker(at, &parts) {
+            self.woken.push_front(self.queues.at(queue).lock);
+            return self.woken.push_front(workers);
         }
         // The claim counts as one lock already.
         let exceeded = (parts.len() > 1).then(|| self.exceeded(zone, parts.len() - 1, true));

@@ -13,10 +13,10 @@ use crate::machine::answer::Event;
 use crate::machine::audit::{Checked, must};
 use crate::machine::command::Mode;
 use crate::machine::indirect::Resolved;
-use crate::machine::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, text_in};
+use crate::machine::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, is_counter, text_in};
 use crate::machine::parts::Part;
 use crate::machine::queue_key::QueueKey;
-use crate::machine::state::Lock;
+use crate::machine::state::{Lock, Ticket};
 use crate::machine::table::Ref;
 use crate::pairs::RawPair;
 use alloc::collections::BTreeMap;
@@ -179,6 +179,12 @@ impl Machine {
         counters.is_ok_and(|counters| counters.iter().all(has_room))
     }
 
+    /// The turn of the first worker that waits for this lock.
+    fn first_worker(&self, lock: Ref<Lock>) -> Option<QueueKey> {
+        let front = self.queues.front(self.queues.of(self.locks.at(lock))?)?;
+        Some(self.queue_key_at(front))
+    }
+
     /// The locks of these workers, ordered by the arrival of the first worker of each.
     fn in_turn<'a>(
         &self,
@@ -187,12 +193,62 @@ impl Machine {
     ) -> Vec<Ref<Lock>> {
         let fronts = workers.filter_map(|(key, _)| {
             let lock = self.locks.named(zone, key.as_bytes())?;
-            let front = self.queues.front(self.queues.of(self.locks.at(lock))?)?;
-            Some((self.queue_key_at(front), lock))
+            Some((self.first_worker(lock)?, lock))
         });
         let mut fronts: Vec<(QueueKey, Ref<Lock>)> = fronts.collect();
         fronts.sort_by_key(|(queue_key, _)| *queue_key);
         fronts.into_iter().map(|(_, lock)| lock).collect()
+    }
+
+    /// The locks of the workers whose queue has ready channels that may count in one of these counters.
+    fn workers_for_counters(&self, zone: ZoneId, counters: &[&[u8]]) -> Vec<Ref<Lock>> {
+        let may_count = |name: &str| {
+            let mut queues = counters.iter().map(|it| text_in(it, QUEUE_NAME));
+            queues.any(|queue| queue.is_empty() || queue == name)
+        };
+        let is_ready = |name| {
+            let queue = self.items.queue(zone, name);
+            queue.is_some_and(|it| it.ready() > 0)
+        };
+        let all = self.workers.in_zone(zone);
+        let all = all.filter(|(key, _)| may_count(key.queue()) && is_ready(key.queue()));
+        self.in_turn(zone, all)
+    }
+
+    /// The lock of a worker that goes before a claim that is about to get these locks, because it came
+    /// earlier and can get a channel. Workers do not wait in the queues of counters, so later claims
+    /// would otherwise take each permit that comes back.
+    pub(in crate::machine) fn earlier_worker(
+        &mut self,
+        claim: Ref<Ticket>,
+        parts: &[Part],
+    ) -> Option<Ref<Lock>> {
+        let claim = self.tickets.at(claim);
+        let (zone, turn) = (claim.zone, claim.queue_key());
+        let keys = parts.iter().map(|part| part.key.as_bytes());
+        let counters: Vec<&[u8]> = keys.filter(|key| is_counter(key)).collect();
+        if counters.is_empty() {
+            return None;
+        }
+        for lock in self.workers_for_counters(zone, &counters) {
+            let front = self.first_worker(lock).filter(|front| *front < turn);
+            let front = front.filter(|_| self.budget.may_pass_channels())?;
+            let (key, mut passed) = (Key::copied(&self.locks.at(lock).key), 0);
+            let channel = self.next_channel((zone, &key), front, &mut passed);
+            self.budget.spend_channels(passed);
+            if channel.is_some() {
+                return Some(lock);
+            }
+        }
+        None
+    }
+
+    /// Whether the limit of a counter exists and has room. The counter may know an outdated maximum.
+    fn has_free_permit(&self, at: Ref<Lock>) -> bool {
+        let lock = self.locks.at(at);
+        let limit = self.rules.get(lock.zone, text_in(&lock.key, LIMIT_NAME));
+        let taken = self.locks.permits_taken(at);
+        limit.is_some_and(|limit| limit.max.is_none_or(|max| taken < max.into()))
     }
 
     /// Removes what a woken lock does not need any more, and marks the workers that it may have
@@ -202,20 +258,14 @@ impl Machine {
         let (zone, mut workers) = (lock.zone, None);
         let marked = match KeyKind::of(&lock.key) {
             KeyKind::Channel => self.workers_for_channel(zone, &lock.key),
-            KeyKind::Counter => {
-                let is_ready = |name| {
-                    self.items
-                        .queue(zone, name)
-                        .is_some_and(|it| it.ready() > 0)
-                };
-                let all = self.workers.in_zone(zone);
-                self.in_turn(zone, all.filter(|(key, _)| is_ready(key.queue())))
+            KeyKind::Counter if self.has_free_permit(at) => {
+                self.workers_for_counters(zone, &[&lock.key])
             }
             KeyKind::Workers => {
                 workers = Some(Key::copied(&lock.key));
                 Vec::new()
             }
-            KeyKind::Plain | KeyKind::Limited => Vec::new(),
+            KeyKind::Plain | KeyKind::Limited | KeyKind::Counter => Vec::new(),
         };
         for lock in marked {
             // After a change of limits many counters are marked, and the workers are behind them.

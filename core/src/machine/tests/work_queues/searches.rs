@@ -1,5 +1,6 @@
 //! The work that searches for channels cause in one entry.
 
+use super::workers::job;
 use super::*;
 use crate::limits::DEADLOCK_SEARCHES_MAX;
 
@@ -39,4 +40,47 @@ fn a_push_to_a_channel_that_a_limit_stops_causes_no_search() {
     let (mut world, [first, _]) = world();
     let events = world.batch(&[item("stopped"), item("a")]);
     assert_eq!(offers(&events), [first]);
+}
+
+#[test]
+fn a_permit_of_the_limit_of_another_queue_causes_no_search() {
+    let (mut world, [first, _]) = world();
+    world.limit("pools", "_queue", 99);
+    world.pass(0);
+    let other = world.granted(Client::None, job(r#"_queue="other""#, 0));
+    let events = world.batch(&[(Client::None, give_back(&other)), item("a")]);
+    assert_eq!(offers(&events), [first]);
+}
+
+#[test]
+fn a_limit_that_stays_full_causes_no_search() {
+    let (mut world, [first, _]) = world();
+    world.limit("per-repo", "repo", 2);
+    let [holder, _] = [(); 2].map(|()| world.granted(Client::None, job(r#"repo="web""#, 0)));
+    world.limit("per-repo", "repo", 1);
+    let events = world.batch(&[(Client::None, give_back(&holder)), item("a")]);
+    assert_eq!(offers(&events), [first]);
+}
+
+#[test]
+fn searches_in_each_entry_do_not_keep_a_lease_from_ending() {
+    let mut world = World::with_limits(Limits {
+        expiry_batch: 4,
+        ..Limits::default()
+    });
+    world.limit("per-repo", "repo", 9);
+    let unwanted = (0..100).map(|nth| item(&nth.to_string()));
+    world.batch(&unwanted.collect::<Vec<_>>());
+    for selector in [r#"name="a""#, r#"name="b""#] {
+        world.queued(Client::None, wait(selector));
+    }
+    world.granted(Client::None, lease("db"));
+    let next = acquire("db", Exclusive, LEASE, 60_000);
+    let (next, _) = world.queued(Client::None, next);
+    world.ms += 9_999;
+    let jobs = [(); 2].map(|()| world.granted(Client::None, job(r#"repo="web""#, 0)));
+    world.told(Client::None, give_back(&jobs[0]));
+    world.ms += 1;
+    let (_, events) = world.told(Client::None, give_back(&jobs[1]));
+    assert_eq!(offers(&events), [next]);
 }

@@ -165,13 +165,59 @@ fn limits_hold_for_the_items_of_a_queue() {
 fn a_permit_that_another_claim_gives_back_wakes_a_worker() {
     let mut world = World::new();
     world.limit("per-name", "name", 1);
-    let key = pairs(r#"name="a""#).limited(1).unwrap();
-    let job = Operation::Acquire(Acquire::of(Parts::one(key, Shared), LEASE));
-    let job = world.granted(Client::None, job);
+    let job = world.granted(Client::None, job(r#"name="a""#, 0));
     world.push_all(&["a1"]);
     let (ticket, _) = world.queued(Client::None, wait(""));
     assert_eq!(
         offers(&world.told(Client::None, give_back(&job)).1),
         [ticket]
     );
+}
+
+/// A claim for one permit of the limits of these pairs.
+pub(super) fn job(text: &str, wait_ms: u64) -> Operation {
+    let parts = Parts::one(pairs(text).limited(1).unwrap(), Shared);
+    Operation::Acquire(Acquire {
+        wait_ms,
+        ..Acquire::of(parts, LEASE)
+    })
+}
+
+#[test]
+fn workers_and_claims_get_the_permits_of_a_limit_in_the_order_of_their_arrival() {
+    // With the second pairs, the claims wait for a limit that the workers do not use.
+    for text in [r#"name="a""#, r#"host="h", name="a""#] {
+        let mut world = World::new();
+        world.limit("per-host", "host", 1);
+        world.limit("per-name", "name", 1);
+        let mut holder = world.granted(Client::None, job(text, 0));
+        world.push_all(&["a1"]);
+        let claim = || job(text, 60_000);
+        let waiting = [claim(), wait(""), claim(), wait("")];
+        for ticket in waiting.map(|it| world.queued(Client::None, it).0) {
+            let (_, events) = world.told(Client::None, give_back(&holder));
+            assert_eq!(offers(&events), [ticket], "{text}");
+            holder = world.confirmed(ticket);
+        }
+    }
+}
+
+#[test]
+fn a_busy_channel_does_not_keep_a_limit_from_an_earlier_worker() {
+    let mut world = World::new();
+    world.limit("pool", r#"_queue="q""#, 1);
+    // This name sorts before those of counters, so that a release wakes the channel first.
+    let busy = Key::channel("q", Some(&pairs(r#"Name="busy""#))).unwrap();
+    for _ in 0..2 {
+        let mut item = push("", "busy", How::default());
+        if let Operation::Push { channel, .. } = &mut item {
+            channel.clone_from(&busy);
+        }
+        world.ask(Client::None, item);
+    }
+    let grant = world.take("busy");
+    world.push_all(&["a1"]);
+    let (earlier, _) = world.queued(Client::None, wait(r#"name="a""#));
+    world.queued(Client::None, wait(""));
+    assert_eq!(offers(&world.told(Client::None, done(&grant)).1), [earlier]);
 }
