@@ -19,9 +19,11 @@ pub(super) enum Due {
 }
 
 impl Machine {
-    /// Does the work that earlier entries had no room for, in order.
+    /// Does the work that earlier entries had no room for, in order. Workers that can't search would
+    /// be deferred again and again, and leave no room for what is due.
     pub(super) fn work_off(&mut self, events: &mut Vec<Event>) {
         while !self.budget.is_used_up()
+            && self.budget.may_pass_channels()
             && let Some(work) = self.work.pop_front()
         {
             match work {

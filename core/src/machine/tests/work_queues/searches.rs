@@ -64,15 +64,28 @@ fn a_limit_that_stays_full_causes_no_search() {
 
 #[test]
 fn searches_in_each_entry_do_not_keep_a_lease_from_ending() {
+    a_lease_ends_beside_searches(2, 4, Limits::default().deadlock_visits);
+}
+
+#[test]
+fn searches_that_are_left_to_the_next_entry_do_not_keep_a_lease_from_ending() {
+    a_lease_ends_beside_searches(4, 100, 1);
+}
+
+fn a_lease_ends_beside_searches(workers: usize, expiry_batch: usize, deadlock_visits: usize) {
     let mut world = World::with_limits(Limits {
-        expiry_batch: 4,
+        expiry_batch,
+        deadlock_visits,
         ..Limits::default()
     });
     world.limit("per-repo", "repo", 9);
     let unwanted = (0..100).map(|nth| item(&nth.to_string()));
     world.batch(&unwanted.collect::<Vec<_>>());
-    for selector in [r#"name="a""#, r#"name="b""#] {
-        world.queued(Client::None, wait(selector));
+    for nth in 0..workers {
+        world.queued(
+            Client::None,
+            wait(&alloc::format!(r#"name="worker {nth}""#)),
+        );
     }
     world.granted(Client::None, lease("db"));
     let next = acquire("db", Exclusive, LEASE, 60_000);
