@@ -4,6 +4,7 @@ use super::{save, snapshot};
 use std::fs;
 use std::path::Path;
 use std::process::Output;
+use std::time::{Duration, SystemTime};
 use tenure_tests::members::{Members, PATIENCE};
 use tenure_tests::process::Process;
 
@@ -87,4 +88,21 @@ fn a_backup_that_fails_for_lost_servers_names_the_next_source() {
     fs::write(data.join("superblock"), "damaged").expect("there is room");
     let from_data = ["save", "--data", data.to_str().expect("it is text")];
     assert_refused(&snapshot(&from_data, &file), 70, "of another server");
+}
+
+/// For the commands, a log that was written tomorrow is the same as a clock that was set back.
+#[test]
+fn a_recovery_is_refused_by_a_clock_that_is_earlier_than_the_log_of_the_survivor() {
+    let mut old = Members::found(1);
+    old.kill(1);
+    let data = old.data(1);
+    let tomorrow = SystemTime::now() + Duration::from_hours(24);
+    for segment in fs::read_dir(data.join("wal")).expect("it is there") {
+        let segment = fs::File::open(segment.expect("it is listed").path());
+        let dated = segment.and_then(|segment| segment.set_modified(tomorrow));
+        dated.expect("the test owns it");
+    }
+    let (file, _) = save(&old, ["--data", &data.to_string_lossy()]);
+    fs::remove_dir_all(&data).expect("it is there");
+    assert_no_restore(&old, &file, "clock is earlier than the backup");
 }

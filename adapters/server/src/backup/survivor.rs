@@ -3,9 +3,10 @@
 use super::mark_of;
 use crate::server::StartError;
 use crate::{boot, key};
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
+use std::time::{Duration, UNIX_EPOCH};
 use tenure_core::config::{Membership, Shared};
 use tenure_core::entry::EntryKind;
 use tenure_core::ids::{ClusterId, Seed, SnapshotId};
@@ -57,6 +58,9 @@ impl From<DiskError> for SurvivorError {
 pub fn save_from(dir: &Path, to: &mut File) -> Result<(), SurvivorError> {
     let empty = || SurvivorError::Empty(dir.to_owned());
     let owner = Disk::owner(dir)?.ok_or_else(empty)?;
+    // A restore refuses a clock that is earlier than `taken`. So a clock that was set back must not
+    // give this time, or the new fences would begin just above those of this server.
+    let taken = clock::since_1970().max(last_write(dir).unwrap_or_default());
     let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
     // A quorum-only server keeps no locks in memory, but its disk has them all.
     let (mut disk, _, recovered, restored) = boot::open(dir, owner, seed, |_| Form::Full)?;
@@ -80,12 +84,19 @@ pub fn save_from(dir: &Path, to: &mut File) -> Result<(), SurvivorError> {
     let header = BackupHeader {
         cluster: owner.cluster,
         id: write_snapshot(&mut machine, owner.cluster, to)?,
-        taken: clock::since_1970(),
+        taken,
         token_key: secrets.ok().as_ref().map(mark_of),
         undecided,
     };
     to.rewind()?;
     Ok(to.write_all(&header.encode())?)
+}
+
+/// When the log in the data directory `dir` was last written, since 1970.
+fn last_write(dir: &Path) -> Option<Duration> {
+    let files = fs::read_dir(dir.join("wal")).ok()?;
+    let times = files.filter_map(|file| file.ok()?.metadata().ok()?.modified().ok());
+    times.max()?.duration_since(UNIX_EPOCH).ok()
 }
 
 fn genesis(dir: &Path, disk: &Disk) -> Result<Shared, StartError> {
