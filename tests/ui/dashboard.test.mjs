@@ -279,8 +279,9 @@ test("the longest names fit on a desk and on a phone", async () => {
 test("all of it works through nginx, set up as the manual says", { skip: !process.env.NGINX_PROGRAM && "there is no nginx" }, async (t) => {
   const nginx = await startNginx(PORT + 5, PORT);
   t.after(nginx.stop);
-  const ask = (path, options) => fetch(`${nginx.base}/v1/locks/${path}`, { method: "POST", ...options });
-  const page = await openPage(browser, nginx, "events");
+  const headers = { authorization: `Bearer ${await server.tenure("user", "add", "proxied", "--allow", "admin")}` };
+  const ask = (path, options) => fetch(`${nginx.base}/v1/locks/${path}`, { method: "POST", headers, ...options });
+  const page = await openPage(browser, nginx, "events", { extraHTTPHeaders: headers });
   const { lock } = await (await ask("a%2F..%2Fb%5Cc?holder=somebody")).json();
   assert.equal(lock, "a/../b\\c", "the name is as it was sent");
   // An event that is kept back does not come before the page asks for it itself.

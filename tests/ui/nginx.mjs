@@ -27,7 +27,7 @@ export async function startNginx(port, server) {
   const base = `http://127.0.0.1:${port}`;
   await until(async () => {
     if (nginx.exitCode !== null) throw new Error(`nginx ended with ${nginx.exitCode}`);
-    return (await fetch(`${base}/readyz`).catch(() => ({}))).ok;
+    return (await fetch(`${base}/v1/snapshot`).catch(() => ({}))).status === 401; // without an API key
   });
   const stop = async () => {
     const ended = once(nginx, "exit");

@@ -114,7 +114,7 @@ export class Transport {
                 }
                 failures.set(server, outcome);
                 end = Math.min(end, now() + patience);
-                if (this.#servers.every((each) => failures.get(each) instanceof Untrusted))
+                if (this.#servers.every((each) => isLasting(failures.get(each))))
                     throw this.#unavailable(failures);
                 const asked = outcome instanceof TenureError ? (outcome.problem?.retry_after_ms ?? 0) : 0;
                 const isRoundOver = (turn + 1) % count === 0;
@@ -188,7 +188,16 @@ function read({ status, headers, text }: Incoming, sent: number, takesTicket: bo
     } catch {
         // It is not from a server of Tenure, like an answer of another type.
     }
-    return new Error(`status ${status}, and not an answer of Tenure`);
+    const Failure = [401, 403, 413].includes(status) ? RefusedByProxy : Error;
+    return new Failure(`status ${status}, and not an answer of Tenure`);
+}
+
+/** A proxy would refuse the same credentials or the same size again. */
+class RefusedByProxy extends Error {}
+
+/** Whether another attempt at the same server would fail in the same way. */
+function isLasting(error: Error | undefined): boolean {
+    return error instanceof Untrusted || error instanceof RefusedByProxy;
 }
 
 /** Whether another attempt would get the same answer. A key keeps its `quota` for a minute. */

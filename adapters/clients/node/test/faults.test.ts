@@ -141,3 +141,9 @@ test("without a server the error says how to get one", async () => {
     await once(server.close(), "close");
     await assert.rejects(new Client({ urls, patience: "1s" }).leader("a"), /serve --dev/);
 });
+
+test("a request that a proxy refuses is not repeated", async (t) => {
+    const { urls, seen } = await mock(t, ({ response }) => void response.writeHead(413).end("too large"));
+    await assert.rejects(new Client({ urls }).push("q", "data"), /status 413/);
+    assert.equal(seen.length, 1);
+});

@@ -1,6 +1,7 @@
 """What only the Python client has. tests/conformance/run starts it, with TENURE_URLS."""
 
 import asyncio
+import http.server
 import importlib.resources
 import json
 import os
@@ -196,6 +197,20 @@ class Threads(unittest.TestCase):
             closed.bind(("127.0.0.1", 0))
             client = tenure.Client(f"127.0.0.1:{closed.getsockname()[1]}", patience=1)
             self.assertRaisesRegex(tenure.Unavailable, "serve --dev", client.leader, self.name)
+
+    def test_a_request_that_a_proxy_refuses_is_not_repeated(self) -> None:
+        class Proxy(http.server.BaseHTTPRequestHandler):
+            def do_GET(self) -> None:
+                self.send_error(401)
+
+        with (
+            http.server.HTTPServer(("127.0.0.1", 0), Proxy) as proxy,
+            ThreadPoolExecutor() as pool,
+            mock.patch.object(Proxy, "log_message"),
+        ):
+            pool.submit(proxy.handle_request)
+            client = tenure.Client(f"127.0.0.1:{proxy.server_port}", patience=600)
+            self.assertRaisesRegex(tenure.Unavailable, "HTTP 401", client.leader, self.name)
 
     def test_dots_are_names(self) -> None:
         with self.client.lock("..") as lock:

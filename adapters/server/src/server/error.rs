@@ -75,7 +75,7 @@ pub enum StartError {
     Alone(PathBuf),
     /// The data directory is empty, and the settings name no cluster.
     #[error(
-        "{0} is empty, and no cluster is configured: create one with --bootstrap, join one \
+        "{0} is empty, and no cluster is configured: create one with --bootstrap or --restore, join one \
          with `[join]` or --join, or list the `[members]` of a new one"
     )]
     Empty(PathBuf),

@@ -26,6 +26,8 @@ _CLOSING = 5.0
 _REUSE = 50.0
 # A server forgets a key after 60 s, and a request takes effect within 10 s.
 _KEY_LASTS = 50.0
+# A proxy would refuse the same credentials or the same size again.
+_PROXY_REFUSALS = (401, 403, 413)
 _NO_SERVER = "no server listens (set `urls` or TENURE_URLS, or run `tenure serve --dev`)"
 
 
@@ -68,11 +70,11 @@ class _Undecided(Exception):
     """An attempt did not tell the outcome."""
 
     def __init__(
-        self, why: str, pause: float = 0, is_untrusted: bool = False, is_refused: bool = False
+        self, why: str, pause: float = 0, is_lasting: bool = False, is_refused: bool = False
     ) -> None:
         super().__init__(why)
         self.pause = pause
-        self.is_untrusted = is_untrusted
+        self.is_lasting = is_lasting
         self.is_refused = is_refused
 
 
@@ -177,7 +179,7 @@ class Servers:
                     end = min(end, now() + patience)
                     rest = max(pause, outcome.pause)
                     pause = min(pause * 2, _PAUSE_MAX, silence / 4)
-                if sum(failure.is_untrusted for failure in failures.values()) == len(self.urls):
+                if sum(failure.is_lasting for failure in failures.values()) == len(self.urls):
                     break
                 await asyncio.sleep(min(rest, silence))
         finally:
@@ -214,7 +216,7 @@ class Servers:
                 content = await response.read()
         except aiohttp.ClientConnectorCertificateError as error:
             why = f"{error.certificate_error}; `ca` or TENURE_CA names the cluster's ca.crt"
-            return _Undecided(why, is_untrusted=True)
+            return _Undecided(why, is_lasting=True)
         except aiohttp.ClientResponseError:
             return _Undecided("its answer is not HTTP: is this the native port?")
         except (aiohttp.ClientError, OSError) as error:
@@ -232,7 +234,8 @@ def _read(
     except ValueError:
         body = None
     if not isinstance(body, dict) or (status >= 300 and not {"code", "detail"} <= body.keys()):
-        return _Undecided(f"HTTP {status}, not from a Tenure server")
+        is_lasting = status in _PROXY_REFUSALS
+        return _Undecided(f"HTTP {status}, not from a Tenure server", is_lasting=is_lasting)
     if status == 202 and not request.fields.get("async"):
         return _Undecided("no majority has decided")
     # A retry with the same key would get `quota` again.
