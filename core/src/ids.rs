@@ -156,7 +156,7 @@ impl Boot {
     /// The first number for questions of this start to other servers. A late answer to an earlier
     /// start has another number. Each start has 2^40 numbers, and they repeat after 2^24 starts or
     /// seconds.
-    pub const fn first_question(self) -> u64 {
+    pub const fn first_query_number(self) -> u64 {
         ((self.0 >> Self::SECOND_BITS) + self.0 % Self::SECONDS) << 40
     }
 }

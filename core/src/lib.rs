@@ -6,9 +6,9 @@
 //!
 //! | room        | holds                                                | knows nothing of      |
 //! |-------------|------------------------------------------------------|-----------------------|
-//! | [`ids`] [`time`] [`limits`] [`rng`] [`hash`] | words everybody uses | everything            |
+//! | [`ids`] [`time`] [`limits`] [`rng`] [`hash`] | the shared basic types | everything            |
 //! | [`values`]  | what people write: addresses, times, numbers         | where it is written   |
-//! | [`token`]   | what proves a grant: a secret, and perhaps a key     | who has what          |
+//! | [`token`]   | what proves a grant: a secret, and perhaps a key     | holders and locks     |
 //! | [`config`]  | the cluster as data                                  | consensus             |
 //! | [`bootstrap`] | how a list of members becomes a cluster, once       | consensus             |
 //! | [`entry`]   | the bytes of one log entry: kind, stamp, commands    | what a command means  |

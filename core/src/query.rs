@@ -139,7 +139,7 @@ fn first_of<'a>(
     let mut first = BinaryHeap::with_capacity(limit + 2);
     for lock in all {
         let key = lock.key();
-        let waiting = match order.is_of_lines() {
+        let waiting = match order.is_by_queue_length() {
             true => lock.waiting(),
             false => 0,
         };
@@ -216,7 +216,7 @@ struct Ranked<'a> {
 
 impl Ord for Ranked<'_> {
     fn cmp(&self, other: &Self) -> Ordering {
-        let lines = match self.order.is_of_lines() {
+        let lines = match self.order.is_by_queue_length() {
             true => other.waiting.cmp(&self.waiting),
             false => Ordering::Equal,
         };

@@ -265,7 +265,7 @@ impl Replica {
     ) {
         self.now = self.now.max(now);
         let Some(peer) = self.peers.get_mut(&from) else {
-            return self.on_stranger(from, message, out);
+            return self.on_unknown_peer(from, message, out);
         };
         if boot < peer.boot {
             return; // a word of a start that is over: its silence is what counts now

@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_is_proved_by_one_word() {
+    fn a_session_is_proved_by_one_string() {
         let text = SessionText {
             session: SessionId::new(0xabc),
             secret: Token([0xcd; 32]),

@@ -278,7 +278,7 @@ marks! {
     // At the end of a run only a majority is healed, and the other servers stay down.
     MinorityStaysAway = Case "minority_stays_away_while_members_change",
     RemovedHalted = Case "removed_member_that_is_told_has_halted",
-    StrangerRefused = Case "secret_that_nobody_was_given_is_refused",
+    UninvitedRefused = Case "uninvited_secret_is_refused",
     Removed = Case "removed_member_stops",
     DamageNoticed = Case "damage_is_noticed",
     RevertNoticed = Case "leader_notices_a_disk_that_went_back",

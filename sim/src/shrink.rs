@@ -81,7 +81,7 @@ pub fn shrink(case: Case, time: Duration) -> Option<Shrunk> {
         let before = search.size();
         search.cut_the_end();
         search.cut_faults();
-        search.cut_wishes();
+        search.cut_decisions();
         search.fewer();
         for simpler in SIMPLER {
             search.attempt(*simpler);
@@ -156,7 +156,7 @@ impl Search {
         });
     }
 
-    fn cut_wishes(&mut self) {
+    fn cut_decisions(&mut self) {
         let wishes = self.best.plan.wishes.iter().enumerate();
         let mut all: Vec<(usize, u64)> = wishes
             .flat_map(|(client, wishes)| wishes.0.iter().map(move |at| (client, *at)))

@@ -291,6 +291,6 @@ impl Stage {
                 return index + 1;
             }
         }
-        panic!("nobody leads");
+        panic!("no server leads");
     }
 }

@@ -189,7 +189,7 @@ impl World {
             self.queue.push(at, Event::PowerOn { server: index });
         }
         for client in 0..self.clients.len() {
-            self.expect_wish(client);
+            self.schedule_decision(client);
         }
         self.expect_fault();
         if self.plan.graphs {
@@ -207,7 +207,7 @@ impl World {
     }
 
     /// Schedules the next decision in a client's list.
-    fn expect_wish(&mut self, client: usize) {
+    fn schedule_decision(&mut self, client: usize) {
         if let Some(at) = self.wishes[client].front() {
             self.queue.push(*at, Event::Wish { client });
         }
@@ -216,7 +216,7 @@ impl World {
     /// A client decides what to do next, if it may still begin something.
     fn wish(&mut self, client: usize) {
         self.wishes[client].pop_front();
-        self.expect_wish(client);
+        self.schedule_decision(client);
         if self.phase != Phase::Draining {
             self.with_client(client, |client, scene| client.wake(Why::Decide, scene));
         }

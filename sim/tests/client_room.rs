@@ -24,12 +24,12 @@ fn two_clients_never_believe_in_one_lock_and_all_is_well_after_the_faults() {
         let after = world.run_without_faults();
         assert!(
             after.iter().all(|grants| *grants > 0),
-            "seed {seed}: not everybody gets a lock after the faults: {after:?}"
+            "seed {seed}: not every client gets a lock after the faults: {after:?}"
         );
         let left = world.let_go();
         assert!(
             left.is_empty(),
-            "seed {seed}: what everybody gave back is held: {left:?}"
+            "seed {seed}: a released lock is held: {left:?}"
         );
         seen.add(&world.seen);
     }

@@ -42,7 +42,7 @@ fn a_connection_lock_lasts_while_any_server_is_reached() {
         drop(balancer);
         // At least two thirds of the ttl are left.
         let next = rival.lock("a").wait(2 * GRACE).acquire().await;
-        let next = next.expect("nobody is connected");
+        let next = next.expect("the holder is disconnected");
         assert!(next.fence() > guard.fence());
         let news = guard.news();
         assert!(matches!(news, News::Jeopardy | News::Lost(_)), "{news:?}");

@@ -24,7 +24,7 @@ fn with_few_descriptors() -> Command {
 }
 
 #[test]
-fn a_crowd_of_clients_leaves_descriptors_for_everybody_else() {
+fn many_clients_leave_descriptors_for_other_uses() {
     let mut members = Members::new(1);
     let mut command = with_few_descriptors();
     let command = command.args(["serve", "--bootstrap", "--config"]);
@@ -50,7 +50,7 @@ fn a_crowd_of_clients_leaves_descriptors_for_everybody_else() {
 }
 
 #[test]
-fn connections_that_begin_no_handshake_give_their_places_back() {
+fn connections_that_begin_no_handshake_give_their_slots_back() {
     let mut cluster = Cluster::start(1);
     cluster.servers.clear();
     let mut command = with_few_descriptors();

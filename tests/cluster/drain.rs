@@ -79,7 +79,7 @@ fn a_leader_is_drained_taken_down_and_brought_back_under_load() {
 }
 
 #[test]
-fn somebody_who_may_lead_never_drains() {
+fn the_last_server_that_may_lead_never_drains() {
     let mut members = Members::new(3);
     members.start_all();
     members.operate(&["drain", "1"], &[]);
@@ -101,7 +101,7 @@ fn somebody_who_may_lead_never_drains() {
 /// A draining server renews no sessions. The holder of a connection lock at this server learns that
 /// the lock is over before another client gets it.
 #[test]
-fn a_lock_that_lives_by_a_connection_ends_before_it_is_anothers() {
+fn a_connection_lock_ends_before_another_client_gets_it() {
     let mut members = Members::new(3);
     members.start_all();
     members.leader(PATIENCE);

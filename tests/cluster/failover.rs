@@ -28,7 +28,7 @@ impl Probe {
         while !self.is_granted() {
             assert!(
                 begun.elapsed() < PATIENCE,
-                "nobody grants: {}",
+                "no server grants: {}",
                 members.output()
             );
             thread::park_timeout(Duration::from_millis(5));

@@ -44,7 +44,7 @@ pub(crate) fn takes_a_lock(members: &Members, member: usize, lock: &str) {
 }
 
 #[test]
-fn two_of_three_wait_for_the_third_say_so_and_serve_nobody() {
+fn two_of_three_wait_for_the_third_say_so_and_serve_no_client() {
     let mut members = Members::new(3);
     members.start(1);
     members.start(2);
@@ -81,7 +81,7 @@ fn two_of_three_wait_for_the_third_say_so_and_serve_nobody() {
 
 /// Failure F16: a majority of servers with empty directories must not begin a second history.
 #[test]
-fn who_lost_its_data_finds_no_majority_for_another_history() {
+fn servers_that_lost_their_data_find_no_majority_for_another_history() {
     let mut members = Members::new(3);
     members.start_all();
     takes_a_lock(&members, 1, "x");

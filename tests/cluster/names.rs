@@ -77,7 +77,7 @@ fn members_that_are_listed_by_names_find_each_other() {
 
 /// Its first request goes to a dead server, and the next to one that does not lead.
 #[test]
-fn a_newcomer_joins_through_a_balancer_whichever_member_it_meets() {
+fn a_server_joins_through_a_balancer_whichever_member_it_meets() {
     let mut members = Members::found(4);
     for newcomer in [2, 3] {
         members.invite(newcomer, &[]);
@@ -86,8 +86,8 @@ fn a_newcomer_joins_through_a_balancer_whichever_member_it_meets() {
     }
     let leader = members.leader(PATIENCE);
     let follower = 1 + leader % 3;
-    let nobody = members.http(9);
-    let servers = [nobody, members.http(follower), members.http(leader)];
+    let dead = members.http(9);
+    let servers = [dead, members.http(follower), members.http(leader)];
     let balancer = Balancer::start(&servers);
     let text = fs::read_to_string(members.config_file(4)).expect("it is there");
     let listed = text.lines().find(|line| line.starts_with("addresses"));

@@ -278,7 +278,7 @@ impl Site {
         assert!(shown["fence"].is_u64(), "{shown}");
         let kept = self.until("the lock is seen", |site| site.ask("GET", "/v1/locks/kept"));
         assert_eq!(kept["holders"][0]["fence"], self.fence, "{kept}");
-        self.tell_places();
+        self.set_addresses();
         self.until("each server serves, or knows that it is removed", |site| {
             let mut running = site.running().into_iter();
             let is_done = running.all(|server| site.has_ended(server) || site.is_ready(server));
@@ -287,7 +287,7 @@ impl Site {
     }
 
     /// Reports the address of each server by `member set`.
-    fn tell_places(&mut self) {
+    fn set_addresses(&mut self) {
         for server in self.running() {
             let id = self.until("its number", |site| {
                 let ended = site.has_ended(server);

@@ -57,7 +57,7 @@ fn what_plain_http_clients_are_told_is_true_whatever_fails() {
         same_digests(&members, &[1, 2, 3]);
 
         end.store(load.told.newest(), Ordering::SeqCst);
-        let events = events.join().expect("somebody tells what happened");
+        let events = events.join().expect("a server reports the events");
         let wrong = load.told.verdict(&events);
         let (text, said) = (wrong.join("\n"), members.output());
         assert!(wrong.is_empty(), "seed {seed}:\n{text}\n{said}");
@@ -90,7 +90,7 @@ fn listen(servers: &Servers, end: &Arc<AtomicU64>) -> JoinHandle<Vec<Event>> {
             }
             assert!(
                 heard.elapsed() < PATIENCE,
-                "nobody tells what was after {since}"
+                "no server reports what was after {since}"
             );
             thread::park_timeout(Duration::from_millis(10));
         }
@@ -199,7 +199,7 @@ impl<'a> Nemesis<'a> {
     /// leader still gets its messages, so earlier forwarded commands are executed.
     fn forsake(&mut self) {
         let met = 1 + self.members.leader(PATIENCE) % 3;
-        say(self.load, &format!("{met} hears nobody"));
+        say(self.load, &format!("{met} hears no server"));
         let is_over = Arc::new(AtomicBool::new(false));
         let lone = |number| ask_alone(self.load, self.members.http(met), number, &is_over);
         let mut asking: Vec<_> = (0..4).map(lone).collect();

@@ -128,9 +128,9 @@ fn four_commands_make_a_secure_cluster_of_three_machines() {
         assert_eq!(text(&done.stdout), "deployed\n", "{}", text(&done.stderr));
         let key = a_user_has_its_rights_and_no_more(&hosts);
         a_user_has_its_rights_over_http(&hosts, &key);
-        secrets::are_told_to_nobody_else(&hosts, &joins, &key);
+        secrets::do_not_leak(&hosts, &joins, &key);
         an_api_key_that_ends_soon_is_announced(&hosts);
-        strangers_hear_how_to_ask_and_nothing_more(&hosts);
+        anonymous_clients_learn_only_how_to_authenticate(&hosts);
         the_others_go_on_without_the_leader(&hosts);
         let advice = text(&hosts.tenure(CLIENT, "member remove 3").stderr);
         assert!(advice.contains("server 3 knew the token key"), "{advice}");
@@ -311,7 +311,7 @@ fn an_api_key_that_ends_soon_is_announced(hosts: &Hosts) {
     );
 }
 
-fn strangers_hear_how_to_ask_and_nothing_more(hosts: &Hosts) {
+fn anonymous_clients_learn_only_how_to_authenticate(hosts: &Hosts) {
     let curl = |words: &str| text(&hosts.run(CLIENT, Path::new("curl"), words).stdout);
     let at = format!("{}:7600", Network::remote_address(2));
     assert!(curl(&format!("-s http://{at}/readyz")).contains("use https://"));

@@ -215,7 +215,7 @@ impl<'a> Locks<'a> {
                 (!was_held).then(|| format!("ended, and was not held: {event:?}"))
             }
             "waits" | "left" => None,
-            _ => Some(format!("nobody asked for that: {event:?}")),
+            _ => Some(format!("no client asked for that: {event:?}")),
         }
     }
 

@@ -336,7 +336,7 @@ fn each_user_of_a_service_has_the_limits() {
             .await
             .expect_err("she has one");
         assert!(refused.is(codes::QUOTA), "{refused}");
-        let _second = bob.lock("home/2").acquire().await.expect("he has none");
+        let _second = bob.lock("home/2").acquire().await.expect("bob has none");
         let refused = bob
             .lock("billing/7")
             .acquire()

@@ -34,7 +34,7 @@ fn a_server_without_a_good_invitation_is_told_why() {
     refused(&members, 2, 77, &["has expired", "invitation-over"]);
     fs::remove_file(members.token_file(2)).expect("it is there");
     refused(&members, 2, 78, &["2.token", "No such file"]);
-    assert_eq!(members_listed(&members), 1, "nobody was let in");
+    assert_eq!(members_listed(&members), 1, "no server was admitted");
 }
 
 /// Each of them would refuse the tokens of the other.
@@ -71,7 +71,7 @@ fn an_invitation_is_good_for_one_server() {
 }
 
 #[test]
-fn a_server_that_waits_in_vain_ends_with_a_word() {
+fn a_server_that_is_removed_before_its_approval_exits_with_a_message() {
     let mut members = Members::found(2);
     members.invite(2, &["role=observer", "approve=true"]);
     members.start(2);
@@ -127,7 +127,7 @@ fn a_cluster_is_founded_once() {
 }
 
 #[test]
-fn words_alone_found_a_cluster_and_join_it() {
+fn flags_alone_bootstrap_a_cluster_and_join_it() {
     let mut members = Members::new(2);
     let serve = |member: usize| {
         let mut command = Command::new(tenure());

@@ -115,7 +115,7 @@ fn settled(members: &Members, leader: usize) -> State {
 }
 
 #[test]
-fn a_new_server_of_another_cluster_waits_and_says_who_refuses_it() {
+fn a_new_server_of_another_cluster_waits_and_names_the_refusing_server() {
     let mut members = Members::new(3);
     members.start_all();
     members.kill(3);
@@ -134,7 +134,7 @@ fn a_new_server_of_another_cluster_waits_and_says_who_refuses_it() {
     };
     members
         .process(3)
-        .line(PATIENCE, "it to say who refuses it", refused);
+        .line(PATIENCE, "it to name the refusing server", refused);
     let after = members.state(leader, PATIENCE).expect("it answers");
     assert_eq!(before, after, "the state changed");
     assert_eq!(after.leader, Some(NodeId::new(leader as u64)));

@@ -115,7 +115,7 @@ pub(crate) async fn a_free_lock_is_granted_and_seen(world: impl World) {
     assert_eq!(lock.holders[0].remaining, None);
 }
 
-pub(crate) async fn the_second_is_refused_and_told_who_holds_it(world: impl World) {
+pub(crate) async fn the_second_client_is_refused_and_told_the_holder(world: impl World) {
     let (locks, claim) = (world.locks(), world.claim());
     let held = locks
         .acquire(claim.clone().holder("ann"))
@@ -166,7 +166,7 @@ pub(crate) async fn readers_share_and_a_writer_does_not(world: impl World) {
     );
 }
 
-pub(crate) async fn those_who_wait_are_served_in_order(world: impl World) {
+pub(crate) async fn waiters_are_served_in_order(world: impl World) {
     let (locks, claim) = (world.locks(), world.claim());
     let key = key_of(&claim);
     let first = locks
@@ -192,7 +192,7 @@ pub(crate) async fn those_who_wait_are_served_in_order(world: impl World) {
     assert!(first.fence() < second.fence() && second.fence() < third.fence());
 }
 
-pub(crate) async fn a_wait_ends_and_tells_who_held_it_to_the_end(world: impl World) {
+pub(crate) async fn a_wait_that_times_out_names_the_last_holder(world: impl World) {
     let (locks, claim) = (world.locks(), world.claim());
     let key = key_of(&claim);
     let held = locks
@@ -210,7 +210,7 @@ pub(crate) async fn a_wait_ends_and_tells_who_held_it_to_the_end(world: impl Wor
     assert_eq!(locks.query(&key).await.expect("it is answered").waiting, 0);
 }
 
-pub(crate) async fn who_gives_up_leaves_the_line(world: impl World) {
+pub(crate) async fn a_client_that_gives_up_leaves_the_queue(world: impl World) {
     let (locks, claim) = (world.locks(), world.claim());
     let key = key_of(&claim);
     let held = locks.acquire(claim.clone()).await.expect("it is free");
@@ -222,7 +222,7 @@ pub(crate) async fn who_gives_up_leaves_the_line(world: impl World) {
     world.pass(SHORT);
     once_waiting(locks, &key, 0).await;
     assert!(!locks.release(&held).await.expect("it is answered"));
-    locks.acquire(claim).await.expect("nobody has it");
+    locks.acquire(claim).await.expect("it is free");
 }
 
 pub(crate) async fn a_lock_is_given_back_once(world: impl World) {

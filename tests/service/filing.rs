@@ -55,7 +55,7 @@ pub(crate) async fn a_file_opens_with_a_valid_lock_only(world: impl World) {
     assert_eq!(files.store().read(&file), b"one");
 }
 
-pub(crate) async fn who_comes_later_learns_who_has_it_and_how_many_are_before(world: impl World) {
+pub(crate) async fn a_later_client_learns_the_holder_and_its_queue_position(world: impl World) {
     let (files, file) = (files(&world, LONG), world.name());
     let pass = files
         .open("ann", &file, Access::Write, NOW)
@@ -116,7 +116,7 @@ pub(crate) async fn a_late_writer_is_refused_by_its_older_fence(world: impl Worl
 
 async fn open<L: LockService>(files: &Files<L>, file: &str) -> TokenText {
     let pass = files.open("bob", file, Access::Write, LONG).await;
-    pass.expect("nobody has it")
+    pass.expect("it is free")
 }
 
 /// The code in the manual is the code that runs.

@@ -86,7 +86,7 @@ pub(crate) async fn rule_checks_take_all_their_pairs(world: impl World) {
     .await;
     assert!(one != three, "rule 2 lets one pass: {one}, {three}");
     assert!(two, "rule 1 has room");
-    let counters = counters.into_inner().expect("nobody panicked");
+    let counters = counters.into_inner().expect("no task panicked");
     let mut counts: Vec<_> = counters.values().copied().collect();
     counts.sort_unstable();
     let of_rule_1 = 1 + usize::from(one);
@@ -117,7 +117,7 @@ pub(crate) async fn an_object_is_released_by_its_token_only(world: impl World) {
 
 /// A client connects, takes a static lock and disconnects. Later it connects again and releases the
 /// lock.
-pub(crate) async fn a_static_lock_stays_while_nobody_is_connected(world: impl World) {
+pub(crate) async fn a_static_lock_stays_while_its_holder_is_disconnected(world: impl World) {
     let claim = world.claim().forever();
     let (key, word) = {
         let connection = world.connect();
@@ -136,7 +136,7 @@ pub(crate) async fn a_static_lock_stays_while_nobody_is_connected(world: impl Wo
 }
 
 /// Only the client with the private key that it used for the claim can release the lock.
-pub(crate) async fn a_lock_is_released_by_who_has_its_key(world: impl World) {
+pub(crate) async fn only_the_client_with_its_key_releases_a_lock(world: impl World) {
     let key = PrivateKey::new([7; 32]);
     let claim = world.claim().forever();
     let held = world.connect_as(key.clone()).acquire(claim.clone()).await;
@@ -164,7 +164,7 @@ pub(crate) async fn a_lock_is_released_by_who_has_its_key(world: impl World) {
 
 /// The four operations acquire, extend, inspect and release are enough for exclusive locks, for
 /// readers and writers, and for semaphores.
-pub(crate) async fn four_verbs_are_enough(world: impl World) {
+pub(crate) async fn four_operations_are_enough(world: impl World) {
     let locks = world.locks();
     let room = Mode::Permits { n: 1, capacity: 2 };
     for (mode, at_once) in [(Mode::Exclusive, 1), (Mode::Shared, 3), (room, 2)] {

@@ -17,7 +17,7 @@ const INSIDE: &str = "TENURE_INSIDE_NETWORK";
 const LOCALNET: &str = "/proc/sys/net/ipv4/conf/all/route_localnet";
 const SWITCH: &str = "switch";
 /// A hardware address that no server has.
-const NOBODY: &str = "02:00:00:00:00:00";
+const UNUSED_MAC: &str = "02:00:00:00:00:00";
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The switch, and a process in the namespace of each server.
@@ -192,7 +192,7 @@ impl Network {
         let (seat, to) = (self.seats[from - 1].id(), (self.addresses)(to));
         let how = match arrives {
             true => format!("del {to} dev eth0 || true"),
-            false => format!("replace {to} dev eth0 lladdr {NOBODY} nud permanent"),
+            false => format!("replace {to} dev eth0 lladdr {UNUSED_MAC} nud permanent"),
         };
         run(&format!("nsenter --net --target {seat} ip neigh {how}"));
     }

@@ -11,3 +11,4 @@ mod shared_lints;
 mod sizes;
 mod source;
 mod unsafety;
+mod words;

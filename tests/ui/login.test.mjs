@@ -79,7 +79,7 @@ test("a key that is removed or has expired ends the visit, and the page says why
   await context.close();
 });
 
-test("a server without TLS asks nobody who he is", async () => {
+test("a server without TLS asks for no login", async () => {
   const page = await openPage(browser, plain, "cluster");
   await page.getByRole("heading", { name: "Cluster" }).waitFor();
   assert.equal(await page.getByRole("button", { name: "Log out" }).count(), 0);

@@ -4,7 +4,7 @@ use crate::args::{ConfigVerb, Edit, Output, Service, ViewArgs, ZoneSet};
 use crate::exit::Exit;
 use crate::print::{self, age, joined, list, word};
 use crate::table::TablePrinter;
-use crate::verbs::who;
+use crate::verbs::user_name;
 use crate::web::{self, Ask, escaped};
 use serde_json::Value;
 use tenure_core::values::may_be_secret;
@@ -60,7 +60,7 @@ pub(crate) async fn ask(
     expect: Option<u64>,
     service: &Service,
 ) -> Result<Value, Exit> {
-    let by = who();
+    let by = user_name();
     form.push(("by", &by));
     let ask = Ask {
         method,

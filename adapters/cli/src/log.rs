@@ -127,7 +127,7 @@ pub(crate) fn name(server: NodeId) {
 
 /// Logs why this process ends, in the format of the log. `TENURE_LOG` does not suppress it, since
 /// it is the most important line.
-pub(crate) fn last_word(exit: &Exit) {
+pub(crate) fn log_exit(exit: &Exit) {
     let code = u64::from(exit.code as u8);
     let json = || own_line(Level::ERROR, &exit.message, "exit_code", code);
     match IS_JSON.load(Ordering::Relaxed).then(json) {

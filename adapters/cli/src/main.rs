@@ -113,6 +113,6 @@ fn said_endpoints(mut words: &ArgMatches) -> Option<Vec<String>> {
 }
 
 fn end(exit: &Exit) -> ExitCode {
-    log::last_word(exit);
+    log::log_exit(exit);
     ExitCode::from(exit.code as u8)
 }

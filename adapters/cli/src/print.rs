@@ -329,12 +329,12 @@ mod tests {
     use super::{at_most, ordinal, text, time};
 
     #[test]
-    fn a_strangers_text_is_harmless() {
+    fn untrusted_text_is_printed_without_control_characters() {
         assert_eq!(text(b"bob\x1b[2J\nroot"), "bob?[2J?root");
     }
 
     #[test]
-    fn times_and_places_are_said_as_people_do() {
+    fn times_and_positions_are_printed_for_people() {
         let times: Vec<String> = [7, 1000, 119_999, 120_000, 7_200_000].map(time).into();
         assert_eq!(times, ["7 ms", "1 s", "119 s", "2 min", "2 h"]);
         let bounds: Vec<String> = [7, 1_001, 119_999, 120_001, 299_999, 7_200_001]

@@ -64,7 +64,7 @@ async fn ask_one(endpoint: String) -> EndpointAnswer {
             true => Err(
                 "uses TLS, and needs an API key: run `tenure login HOST:PORT`, set TENURE_API_KEY, or add --root PATH, its data directory or configuration file".to_owned(),
             ),
-            false => who_they_are(&endpoint).await,
+            false => discover_servers(&endpoint).await,
         },
     };
     EndpointAnswer {
@@ -94,7 +94,7 @@ async fn wants_tls(mut stream: Stream) -> bool {
     matches!(asked, Some(Ok(1..))) && heard.first() == Some(&ALERT)
 }
 
-async fn who_they_are(endpoint: &str) -> Result<Servers, String> {
+async fn discover_servers(endpoint: &str) -> Result<Servers, String> {
     let options = way::of_client(Options::new([endpoint]).patience(PATIENCE));
     let client = Client::connect(options).map_err(|error| error.to_string())?;
     let servers = client.servers().await;

@@ -117,7 +117,7 @@ pub(crate) async fn proclaim(guard: Guard, claim: &ClaimArgs) -> Result<Guard, E
 }
 
 /// The name of the user, for the history of the configuration.
-pub(crate) fn who() -> String {
+pub(crate) fn user_name() -> String {
     holder::of(rustix::process::getpid(), "".as_ref())
 }
 

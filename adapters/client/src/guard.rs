@@ -320,7 +320,7 @@ impl GuardWatch {
         let lock = Scope::Lock(guard.grant.key().clone());
         let after = EventId::end_of(guard.slot);
         Some(Self {
-            _place: guard.client.place_to_be_told()?,
+            _place: guard.client.permit_for_events()?,
             watching: Watching::new(guard.client.clone(), lock, after),
         })
     }

@@ -474,13 +474,13 @@ impl Client {
     }
 
     /// Takes the permit for one more guard.
-    pub(crate) fn place_for_guard(&self) -> Result<OwnedSemaphorePermit, Error> {
+    pub(crate) fn permit_for_guard(&self) -> Result<OwnedSemaphorePermit, Error> {
         let place = Arc::clone(&self.shared.guards).try_acquire_owned();
         place.map_err(|_| Error::Failed(Failed::Busy))
     }
 
     /// Takes the permit to follow the events of a lock. `None` if all are taken.
-    pub(crate) fn place_to_be_told(&self) -> Option<OwnedSemaphorePermit> {
+    pub(crate) fn permit_for_events(&self) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.shared.told).try_acquire_owned().ok()
     }
 

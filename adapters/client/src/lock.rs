@@ -221,7 +221,7 @@ impl LockRequest {
     pub(crate) async fn granted(self) -> Result<(Guard, Option<Box<ItemView>>), Error> {
         let (client, renew) = (self.client.clone(), self.renew);
         let acquire = self.claim()?;
-        let place = client.place_for_guard()?;
+        let place = client.permit_for_guard()?;
         let mut reply = client.call(Want::Acquire { acquire, renew }).await?;
         let (
             ServerMessage::Decided {

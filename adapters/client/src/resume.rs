@@ -59,7 +59,7 @@ impl Client {
             for ((grant, token), news) in proved.zip(reply.news) {
                 after = grant.fence;
                 for _ in 0..grant.entered.max(1) {
-                    let of = (client.inner(), client.place_for_guard()?);
+                    let of = (client.inner(), client.permit_for_guard()?);
                     guards.push(Guard::new(of, grant.clone(), token, slot, news.clone()));
                 }
             }

@@ -172,7 +172,7 @@ async fn until(client: &Client, name: &str, good: impl Fn(&crate::LockView) -> b
 }
 
 #[test]
-fn a_claim_whose_future_is_dropped_leaves_its_line() {
+fn a_claim_whose_future_is_dropped_leaves_its_queue() {
     test(async {
         let server = Server::start().await;
         let (alice, bob) = (client(&server), client(&server));
@@ -270,7 +270,7 @@ fn the_last_handle_closes_the_session() {
 }
 
 #[test]
-fn a_guard_is_lost_when_its_time_is_over_and_nobody_answers() {
+fn a_guard_is_lost_when_its_time_is_over_and_no_server_answers() {
     test(async {
         let server = Server::start().await;
         let client = client(&server);
@@ -311,7 +311,7 @@ fn a_broken_connection_is_made_again_and_nothing_is_lost() {
 }
 
 #[test]
-fn who_waits_is_told_that_the_line_moves() {
+fn a_waiter_is_told_that_the_queue_moves() {
     test(async {
         let server = Server::start().await;
         let session = in_session(&server, 10_000);
@@ -382,9 +382,9 @@ fn a_thousand_calls_at_once_go_through_one_connection() {
 #[test]
 fn what_can_not_work_is_said_before_anything_is_sent() {
     test(async {
-        let nobody: [&str; 0] = [];
+        let no_servers: [&str; 0] = [];
         assert!(matches!(
-            Client::connect(Options::new(nobody)),
+            Client::connect(Options::new(no_servers)),
             Err(Error::Options(_))
         ));
         let session = SessionOptions {
@@ -440,7 +440,7 @@ fn another_configuration_is_noticed_with_the_next_keep_alive() {
         let at = tenure_core::ids::Slot::new(5);
         let shared = before.shared();
         let shared = shared.apply(at, ClusterTime::ZERO, "ann", known.change, &change);
-        let shared = shared.expect("nobody else changes anything");
+        let shared = shared.expect("no other client changes anything");
         let after = shared.mark();
         server.learns(Config::of(before.me(), shared).expect("it is a member"));
         let moved = client.config_moved(Some(known)).await;

@@ -360,7 +360,7 @@ pub(crate) fn test(body: impl Future<Output = ()>) {
 }
 
 #[test]
-fn words_leave_before_the_disk_is_waited_for_and_answers_after_it() {
+fn peer_messages_leave_before_the_sync_and_answers_after_it() {
     test(async {
         let rig = start(SyncMode::Inline, false);
         let conn = caller(&rig).await;

@@ -278,7 +278,7 @@ mod tests {
     use tenure_rt::net::{Dialer, Listener};
 
     #[test]
-    fn who_is_reached_is_asked() {
+    fn the_first_reachable_address_is_used() {
         let connected = block_on(async {
             let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
             let listener = Listener::bind(any).await.expect("a port is free");

@@ -114,7 +114,7 @@ impl Context {
             principal: principal(&head.headers, &head.extensions),
             zone,
             elsewhere,
-            explains: explain::take_wish(&mut head),
+            explains: explain::take_flag(&mut head),
             claimant: None,
             head,
         })

@@ -31,9 +31,9 @@ pub(crate) async fn if_it_is_wanted(
     request: Request,
     next: Next,
 ) -> Answered {
-    let is_question = matches!(*request.method(), Method::GET | Method::HEAD);
+    let is_query = matches!(*request.method(), Method::GET | Method::HEAD);
     match request.headers().get(SEC_FETCH_SITE) {
-        Some(site) if is_question || site == "same-origin" || site == "none" => {}
+        Some(site) if is_query || site == "same-origin" || site == "none" => {}
         Some(_) => {
             let detail = "pages of other websites can't change anything here";
             return Err(Problem::bad_value("Sec-Fetch-Site", detail));

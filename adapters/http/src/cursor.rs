@@ -62,7 +62,11 @@ impl Cursors {
         (cursor, limit): (Option<&str>, Option<usize>),
     ) -> Result<Paging, Problem> {
         let order = sort.unwrap_or_default();
-        refuse_if(order.is_of_lines(), "sort", "`waiting()` sorts only locks")?;
+        refuse_if(
+            order.is_by_queue_length(),
+            "sort",
+            "`waiting()` sorts only locks",
+        )?;
         Ok(Paging {
             selector,
             order,
@@ -95,7 +99,7 @@ impl LastLock {
     pub(crate) fn of(view: &LockView, order: &Order) -> Self {
         Self {
             key: view.key.clone(),
-            waiting: order.is_of_lines().then_some(view.waiting),
+            waiting: order.is_by_queue_length().then_some(view.waiting),
         }
     }
 

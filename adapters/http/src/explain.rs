@@ -20,7 +20,7 @@ const WISH: &str = "explain=true";
 
 /// Removes `explain=true` from the address of a request that changes something. Returns whether it
 /// was there.
-pub(crate) fn take_wish(head: &mut Parts) -> bool {
+pub(crate) fn take_flag(head: &mut Parts) -> bool {
     let Some(query) = head.uri.query().filter(|_| head.method != Method::GET) else {
         return false;
     };

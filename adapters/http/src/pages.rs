@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn who_comes_a_second_later_has_a_page_of_his_own() {
+    fn a_listener_that_comes_a_second_later_gets_its_own_page() {
         for (ago, is_old) in [(Duration::ZERO, false), (FRESH, true)] {
             let pages = Pages::default();
             let page = pages.shared(&LOCAL, &from(7));
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn many_places_are_not_all_remembered() {
+    fn the_number_of_remembered_pages_is_bounded() {
         let pages = Pages::default();
         let first = pages.shared(&LOCAL, &from(0));
         let others = (1..KEPT as u64).map(|slot| pages.shared(&LOCAL, &from(slot)));
@@ -158,7 +158,7 @@ mod tests {
 
     /// The request of one listener fails because a queue is full. The others still get their page.
     #[test]
-    fn a_failure_is_nobody_elses() {
+    fn a_failed_request_fails_no_other_listener() {
         let ran = tenure_rt::block_on(async {
             let (pages, from) = (Pages::default(), from(7));
             let ask = async |answer| pages.next(&LOCAL, &from, async { answer }).await;

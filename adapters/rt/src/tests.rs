@@ -187,7 +187,7 @@ fn a_speaker_that_is_not_heard_is_stopped_at_its_limit() {
 }
 
 #[test]
-fn who_does_not_listen_is_not_listened_to() {
+fn a_peer_that_does_not_read_is_not_read_from() {
     block_on(async {
         let (a, mut b) = pair().await;
         let deaf = duplex::OutputLimits {

@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn who_was_let_in_is_known_at_the_next_start_or_there_is_none() {
+    fn admitted_members_are_known_at_the_next_start_or_the_start_fails() {
         let folder = tempfile::tempdir().expect("there is room");
         let dir = folder.path();
         assert!(load_peers(dir).expect("no peer was").is_empty());

@@ -139,7 +139,7 @@ impl FoundingState {
                 BootstrapStep::Found(founders) => return Ok(founders),
                 BootstrapStep::Wait(obstacles) => {
                     let config = lock(&self.founding).config().clone();
-                    teller.tell(&whom(&config, &obstacles, &refusals));
+                    teller.tell(&awaited_servers(&config, &obstacles, &refusals));
                     backoff = select! { biased;
                         () = self.news.notified() => {
                             clock::sleep(PAUSE).await;
@@ -281,7 +281,7 @@ impl WaitReporter<'_> {
 }
 
 /// The servers for which this one waits, with their addresses and the reasons.
-fn whom(
+fn awaited_servers(
     config: &Config,
     obstacles: &[(NodeId, Obstacle)],
     refusals: &BTreeMap<NodeId, String>,

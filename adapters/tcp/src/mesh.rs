@@ -368,7 +368,7 @@ impl MeshState {
         link::say(&mut stream, &header, &Body::Hello(ours)).await?;
         let mut input = BytesMut::new();
         let heard = link::hear_first(&mut stream, &mut input).await;
-        let heard = heard.map_err(|error| self.who_answers(peer, address, error));
+        let heard = heard.map_err(|error| self.identify_refuser(peer, address, error));
         let First::Hello(hello) = heard? else {
             return Err(LinkError::Order);
         };
@@ -392,7 +392,12 @@ impl MeshState {
     /// Checks which server refused this one at the address of `peer`. If it is another member, the
     /// address of `peer` is wrong, and `peer` itself has refused nothing. The other member can be
     /// found at this address.
-    fn who_answers(self: &Arc<Self>, peer: NodeId, address: &str, error: LinkError) -> LinkError {
+    fn identify_refuser(
+        self: &Arc<Self>,
+        peer: NodeId,
+        address: &str,
+        error: LinkError,
+    ) -> LinkError {
         let LinkError::Unwelcome { by, refusal } = error else {
             return error;
         };

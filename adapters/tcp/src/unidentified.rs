@@ -58,7 +58,7 @@ mod tests {
             assert!(was_full);
             assert_eq!(first.hear(pending::<()>()).await, None);
             assert_eq!(last.hear(ready(7)).await, Some(7));
-            assert!(!strangers.admit().1, "who said who it is made room");
+            assert!(!strangers.admit().1, "the authenticated client made room");
         });
         heard.expect("there is a runtime");
     }

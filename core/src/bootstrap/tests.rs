@@ -85,7 +85,7 @@ fn it_agrees_when_all_are_there_and_founds_when_all_agreed() {
 }
 
 #[test]
-fn who_said_that_it_agreed_may_be_gone_then_and_who_was_alone_may_not() {
+fn a_server_may_be_absent_after_it_agreed_and_not_before() {
     let (two, three) = (agreed(2, &ALL), agreed(3, &ALL));
     let mut one = alone(1, 3);
     one.hear(&word(&three));
@@ -125,7 +125,7 @@ fn a_list_of_one_asks_no_server() {
 }
 
 #[test]
-fn who_is_not_with_it_is_named_with_the_reason() {
+fn a_server_that_disagrees_is_named_with_the_reason() {
     let (one, two, three) = (alone(1, 3), alone(2, 3), alone(3, 3));
     let why = |one: &Bootstrap, three: BootstrapMessage| match judged(one, &[word(&two), three]) {
         BootstrapStep::Wait(obstacles) => obstacles.last().unwrap().1.to_string(),
@@ -423,7 +423,7 @@ fn at_most_one_cluster_comes_of_a_list_whatever_is_lost_late_or_wiped() {
 }
 
 #[test]
-fn the_search_finds_who_founds_too_soon() {
+fn the_search_finds_a_server_that_bootstraps_too_soon() {
     assert_eq!(search(3, 1, Lie::FoundsAtOnce), None);
     assert_eq!(search(3, 1, Lie::AgreesAgain), None);
 }

@@ -60,7 +60,7 @@ impl Client {
         };
         let can_be_missed = match self.pending.get(&id) {
             Some(pending) => match pending.kind {
-                Purpose::Call(_) => pending.ask.is_question(),
+                Purpose::Call(_) => pending.ask.is_query(),
                 Purpose::Quiet => true,
                 Purpose::Open | Purpose::Resume | Purpose::KeepAlive | Purpose::Renewal(_) => false,
             },
@@ -101,7 +101,7 @@ impl Client {
             let first = pending.ticket.replace(ticket).is_none();
             if first && pending.kind == Purpose::Quiet {
                 let is_of_session = pending.seq().is_some();
-                self.leave_line(ticket, is_of_session);
+                self.leave_queue(ticket, is_of_session);
             }
         }
         true

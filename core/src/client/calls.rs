@@ -180,13 +180,13 @@ impl Client {
         }
         if let Some(ticket) = pending.ticket {
             let is_of_session = pending.seq().is_some();
-            self.leave_line(ticket, is_of_session);
+            self.leave_queue(ticket, is_of_session);
         }
     }
 
     /// Cancels a waiting claim that no caller wants any more. Only a session itself can cancel its
     /// claims.
-    pub(super) fn leave_line(&mut self, ticket: TicketId, is_of_session: bool) {
+    pub(super) fn leave_queue(&mut self, ticket: TicketId, is_of_session: bool) {
         self.attempt_counted(Purpose::Quiet, Ask::Cancel { ticket }, is_of_session);
     }
 
@@ -480,7 +480,7 @@ const fn must_count(ask: &Ask) -> bool {
         ask,
         Ask::Release { .. } | Ask::Renew { .. } | Ask::Convert(_)
     );
-    !may_repeat && !ask.is_question()
+    !may_repeat && !ask.is_query()
 }
 
 /// Why no server would accept the request, if so. This is checked first, because sending it could

@@ -104,7 +104,7 @@ impl PendingRequest {
 
     /// Whether it may have changed something, or may still do so.
     pub(super) const fn may_be_done(&self) -> bool {
-        !self.ask.is_question() && (self.is_doubtful || self.sent.is_some())
+        !self.ask.is_query() && (self.is_doubtful || self.sent.is_some())
     }
 
     /// Marks the answer as lost, because the connection is gone.

@@ -271,7 +271,7 @@ impl Shared {
     pub(super) fn put_role(&mut self, node: NodeId, role: Role) -> Result<(), ChangeConflict> {
         let member = self.member_mut(node)?;
         member.next = (member.role != role).then_some(PlannedRole::Become(role));
-        self.keep_who_waits_in_vain();
+        self.keep_members_without_replacement();
         self.check_future()
     }
 
@@ -348,12 +348,12 @@ impl Shared {
         let members = core::mem::take(&mut self.members).into_iter();
         let (gone, stay): (Vec<Member>, Vec<Member>) = members.partition(|member| goes(member));
         self.members = stay;
-        self.keep_who_waits_in_vain();
+        self.keep_members_without_replacement();
         self.leaving.extend(gone.into_iter().filter(Member::votes));
     }
 
     /// Keeps a member that was to leave for a new one, if the new one will never vote.
-    fn keep_who_waits_in_vain(&mut self) {
+    fn keep_members_without_replacement(&mut self) {
         let counts = |member: &&Member| match member.next {
             Some(PlannedRole::Become(role) | PlannedRole::Ask(role)) => role != Role::Observer,
             Some(PlannedRole::Leave | PlannedRole::MakeRoomFor(_)) | None => member.votes(),

@@ -131,7 +131,7 @@ fn a_change_is_a_compare_and_set() {
 }
 
 #[test]
-fn the_same_change_at_another_place_is_another_state() {
+fn the_same_change_at_another_slot_is_another_state() {
     let one = changed(&genesis(), 5, &policy(1)).unwrap();
     let other = changed(&genesis(), 6, &policy(1)).unwrap();
     assert_ne!(one.mark().hash, other.mark().hash);
@@ -291,7 +291,7 @@ fn drain(node: u64, drains: bool) -> Change {
 }
 
 #[test]
-fn who_drains_is_in_the_bytes_and_in_the_hash() {
+fn the_drain_flag_is_encoded_and_hashed() {
     let drained = changed(&sample(), 302, &drain(2, true)).unwrap();
     assert!(drained.drains(NodeId::new(2)) && !drained.drains(NodeId::new(3)));
     let bytes = drained.encode();

@@ -254,10 +254,10 @@ impl Machine {
         // The claim can't be refused, and gets the longest search. If that ends early, the claim
         // keeps its position: otherwise a long queue would lose its order when a server restarts.
         let mut visits = DEADLOCK_VISITS_MAX;
-        let judged = self.refuse_circle(newcomer, &mut visits);
-        let is_circle = matches!(judged, Err(Refusal::Deadlock { .. })) && !ticket.has_choice();
+        let judged = self.refuse_deadlock(newcomer, &mut visits);
+        let is_cycle = matches!(judged, Err(Refusal::Deadlock { .. })) && !ticket.has_choice();
         self.spend_visits(visits);
-        if is_circle {
+        if is_cycle {
             // Also behind claims with the same time.
             let last = self.stamp.plus(Duration::from_nanos(1));
             self.rejoin_queue(at, |ticket| ticket.come_last(last));

@@ -112,7 +112,7 @@ impl Machine {
             reentrant: false,
             converts: Some(grant),
         };
-        self.refuse_circle(newcomer, visits)?;
+        self.refuse_deadlock(newcomer, visits)?;
         Ok((grant, changes, ConversionStep::Waits))
     }
 

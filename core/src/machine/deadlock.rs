@@ -100,18 +100,18 @@ impl Search<'_> {
     }
 
     /// The path to the last step. Of a long one only the beginning and the end are kept.
-    fn circle(&self) -> Vec<Blocker> {
-        let mut circle = Vec::new();
+    fn cycle(&self) -> Vec<Blocker> {
+        let mut cycle = Vec::new();
         let mut at = self.steps.last();
         while let Some(step) = at {
-            if circle.len() == CIRCLE_SHOWN_MAX {
-                circle.remove(1);
+            if cycle.len() == CIRCLE_SHOWN_MAX {
+                cycle.remove(1);
             }
-            circle.push(step.shown.clone());
+            cycle.push(step.shown.clone());
             at = step.from.and_then(|from| self.steps.get(from));
         }
-        circle.reverse();
-        circle
+        cycle.reverse();
+        cycle
     }
 }
 
@@ -146,7 +146,7 @@ struct Edge {
 impl Machine {
     /// Refuses a claim that would make its session wait for itself. The number of waits that it
     /// follows is taken from `visits`.
-    pub(super) fn refuse_circle(
+    pub(super) fn refuse_deadlock(
         &self,
         newcomer: NewClaim<'_>,
         visits: &mut usize,
@@ -195,7 +195,7 @@ impl Machine {
                 WaitTarget::Ticket(at) => self.follow_ticket(at, next, search)?,
                 WaitTarget::Session(_) | WaitTarget::Newcomer => {
                     search.steps.truncate(next + 1);
-                    let by = search.circle();
+                    let by = search.cycle();
                     return Err(Refusal::Deadlock { by });
                 }
             }

@@ -1,4 +1,4 @@
-//! Counts the holders of a lock, and decides who may hold it together: the six classical modes, and
+//! Counts the holders of a lock, and decides which may hold it together: the six classical modes, and
 //! permits.
 //!
 //! | held, requested | NL | CR | CW | PR | PW | EX |

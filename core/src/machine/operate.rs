@@ -120,7 +120,7 @@ impl Machine {
                 }
             }
             Operation::Transfer { key, fence, to } => {
-                vec![self.next_by_wish((zone, key, *fence), *to)?.0]
+                vec![self.transfer_target((zone, key, *fence), *to)?.0]
             }
             Operation::Force(force) => vec![self.judge_force(zone, force)?.0],
             Operation::Kill(Kill { session, .. }) => {

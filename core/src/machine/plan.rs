@@ -100,7 +100,7 @@ impl Machine {
                 reentrant: acquire.reentrant,
                 converts: None,
             };
-            self.refuse_circle(newcomer, visits)?;
+            self.refuse_deadlock(newcomer, visits)?;
         }
         Ok(Judged::Waits)
     }

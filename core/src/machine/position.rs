@@ -29,7 +29,7 @@ pub struct PlaceView {
 
 impl Machine {
     /// Returns the position of a claim. `None` if it no longer waits.
-    pub(crate) fn place_view(
+    pub(crate) fn position_view(
         &self,
         zone: ZoneId,
         id: TicketId,
@@ -37,13 +37,13 @@ impl Machine {
     ) -> Option<PlaceView> {
         let ticket = self.tickets.get(zone, &id)?;
         let eta_ms = self.eta(ticket, now).map(super::hold::millis);
-        let place = self.place_moved(zone, id, now)?;
+        let place = self.position_moved(zone, id, now)?;
         Some(PlaceView { eta_ms, ..place })
     }
 
-    /// Like [`Self::place_view`], without the estimate. That is expensive, and this function is for
+    /// Like [`Self::position_view`], without the estimate. That is expensive, and this function is for
     /// messages to many clients at once.
-    pub(crate) fn place_moved(
+    pub(crate) fn position_moved(
         &self,
         zone: ZoneId,
         id: TicketId,

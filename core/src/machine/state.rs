@@ -220,7 +220,7 @@ pub(super) struct QueueEntry {
     pub(super) old: Option<PackedMode>,
 }
 
-/// Who made the claim.
+/// The client that made the claim.
 #[derive(Clone, Debug)]
 pub(super) enum Requester {
     Anonymous,

@@ -28,7 +28,7 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         self.settle(zone, key, events);
-        let (grant, ticket) = self.next_by_wish((zone, key, fence), to)?;
+        let (grant, ticket) = self.transfer_target((zone, key, fence), to)?;
         self.settle_for_passed(ticket, grant);
         self.note_grant(grant, What::Released, None);
         self.end(grant, events);
@@ -45,7 +45,7 @@ impl Machine {
     }
 
     /// Returns the grant and the ticket if the lock can be transferred.
-    pub(super) fn next_by_wish(
+    pub(super) fn transfer_target(
         &self,
         (zone, key, fence): (ZoneId, &Key, Fence),
         to: TicketId,

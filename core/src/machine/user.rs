@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 impl Machine {
     /// The user whose claim waits under this ticket, or whose grant is being converted. `None` if the client did not
     /// authenticate.
-    pub fn user_who_waits(&self, zone: ZoneId, ticket: TicketId) -> Option<&[u8]> {
+    pub fn waiting_user(&self, zone: ZoneId, ticket: TicketId) -> Option<&[u8]> {
         let ticket = self.tickets.get(zone, &ticket)?;
         self.user_of_claim(ticket).map(|user| &*user.name)
     }

@@ -155,7 +155,7 @@ impl DiskReads {
     }
 
     /// The next request that can start now, because no read of the same kind is in progress.
-    fn next_wish(&mut self) -> Option<(NodeId, PeerRequest)> {
+    fn next_request(&mut self) -> Option<(NodeId, PeerRequest)> {
         let mut wishes = self.wishes.iter();
         let at = wishes.position(|(_, wish)| self.is_free(wish))?;
         self.wishes.remove(at)
@@ -204,7 +204,7 @@ impl Node {
         }
         while !self.disk_reads.wishes.is_empty()
             && self.disk_reads.may_give(self.now)
-            && let Some((peer, wish)) = self.disk_reads.next_wish()
+            && let Some((peer, wish)) = self.disk_reads.next_request()
         {
             match wish {
                 PeerRequest::Entries(from) => self.give_entries(peer, from),

@@ -390,7 +390,7 @@ impl Ask {
     }
 
     /// Whether this changes nothing, so that it can be dropped when its caller disconnects.
-    pub const fn is_question(&self) -> bool {
+    pub const fn is_query(&self) -> bool {
         matches!(
             self,
             Self::Read(_)

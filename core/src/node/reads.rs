@@ -35,7 +35,7 @@ struct Batch {
 #[derive(Debug, Default)]
 pub(super) struct Reads {
     /// The number of the last batch. Each start has numbers of its own (see
-    /// [`Boot::first_question`]), so that an answer to a batch of an earlier start never matches
+    /// [`Boot::first_query_number`]), so that an answer to a batch of an earlier start never matches
     /// (etcd #21399).
     nonce: u64,
     fresh: Vec<PendingQuery>,
@@ -51,7 +51,7 @@ pub(super) struct Reads {
 impl Reads {
     pub(super) fn new(boot: Boot) -> Self {
         Self {
-            nonce: boot.first_question(),
+            nonce: boot.first_query_number(),
             patience: FORWARD_RETRY,
             ..Self::default()
         }
@@ -202,7 +202,7 @@ impl Node {
             }
             Query::Verify(verify) => self.verify((zone, sight), verify, stamp),
             Query::Position { ticket } => {
-                let place = self.machine.place_view(zone, *ticket, stamp);
+                let place = self.machine.position_view(zone, *ticket, stamp);
                 let place = place.filter(|_| !self.hides(by, *ticket));
                 Reply::Position { place, slot, stamp }
             }

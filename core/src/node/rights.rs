@@ -95,7 +95,7 @@ fn need(ask: &Ask) -> RequiredRight<'_> {
         Ask::Admin(Admin::HandOver { .. } | Admin::Unheard(_)) => {
             RequiredRight::Everything(Verb::Admin)
         }
-        Ask::Read(query) | Ask::Stale(query) => need_of_question(query),
+        Ask::Read(query) | Ask::Stale(query) => right_for_query(query),
         Ask::Watch(watch) => match &watch.what {
             Watched::Locks(recall) => need_of_scope(&recall.of),
             Watched::Position { ticket, .. } => with(Verb::Read, [], [Found::Ticket(*ticket)]),
@@ -106,7 +106,7 @@ fn need(ask: &Ask) -> RequiredRight<'_> {
     })
 }
 
-fn need_of_question(query: &Query) -> RequiredRight<'_> {
+fn right_for_query(query: &Query) -> RequiredRight<'_> {
     match query {
         Query::Config => RequiredRight::Everything(Verb::Read),
         Query::Snapshot => RequiredRight::Everything(Verb::Admin),
@@ -363,7 +363,7 @@ impl Node {
             return need;
         };
         // The log knows only whose grant is converted, and not which user asked for the conversion.
-        if self.machine.user_who_waits(zone, *ticket) == Some(user.as_bytes())
+        if self.machine.waiting_user(zone, *ticket) == Some(user.as_bytes())
             || self.pending.has_caller(*ticket, who)
         {
             return RequiredRight::Identity;
@@ -424,7 +424,7 @@ impl Node {
     fn as_if_unknown(&self, found: Found, ask: &Ask) -> Option<Reply> {
         let (slot, stamp) = (self.machine.applied(), self.machine.stamp());
         let refusal = match (found, ask) {
-            (Found::Ticket(_), ask) if ask.is_question() && !matches!(ask, Ask::Explain { .. }) => {
+            (Found::Ticket(_), ask) if ask.is_query() && !matches!(ask, Ask::Explain { .. }) => {
                 let place = None;
                 return Some(Reply::Position { place, slot, stamp });
             }

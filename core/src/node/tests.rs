@@ -354,7 +354,8 @@ impl World {
     }
 
     fn deliver(&mut self) {
-        while let Some((from, to, boot, message)) = self.slowness.next_word(self.now, &mut self.net)
+        while let Some((from, to, boot, message)) =
+            self.slowness.next_message(self.now, &mut self.net)
         {
             let is_news = matches!(message, Message::Decided { .. });
             if is_news && self.learns_nothing == Some(to) {

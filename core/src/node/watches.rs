@@ -167,7 +167,7 @@ impl Node {
                 if !is_known || stands == Some(*position) {
                     return Continue(EventId::end_of(self.machine.applied()));
                 }
-                return Break(self.place_reply(by, *ticket));
+                return Break(self.position_reply(by, *ticket));
             }
         };
         let sight = self.sight(by);
@@ -178,9 +178,9 @@ impl Node {
         Break(self.events_reply(past))
     }
 
-    fn place_reply(&self, by: (&Identity, ZoneId), ticket: TicketId) -> Reply {
+    fn position_reply(&self, by: (&Identity, ZoneId), ticket: TicketId) -> Reply {
         let stamp = self.machine.stamp();
-        let place = self.machine.place_moved(by.1, ticket, stamp);
+        let place = self.machine.position_moved(by.1, ticket, stamp);
         let place = place.filter(|_| !self.hides(by, ticket));
         match self.machine.is_past(ticket) {
             true => Reply::Position {
@@ -291,7 +291,7 @@ impl Node {
         }
         let recall = match &watching.what {
             Watched::Locks(recall) => recall,
-            Watched::Position { ticket, .. } => return self.place_reply(watching.by(), *ticket),
+            Watched::Position { ticket, .. } => return self.position_reply(watching.by(), *ticket),
         };
         let upto = EventId::end_of(self.machine.applied());
         let after = recall.after.unwrap_or_default();

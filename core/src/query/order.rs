@@ -95,7 +95,7 @@ impl Order {
     }
 
     /// Whether the longest queue comes first. The keys then only decide between equal lengths.
-    pub const fn is_of_lines(&self) -> bool {
+    pub const fn is_by_queue_length(&self) -> bool {
         matches!(self.by, SortBy::Waiting(_))
     }
 
@@ -109,7 +109,7 @@ impl Order {
 
     /// The same order after a lock whose queue had the length `waiting`.
     pub(crate) fn behind(&self, waiting: u64) -> Self {
-        if !self.is_of_lines() {
+        if !self.is_by_queue_length() {
             return self.clone();
         }
         let seen = u32::try_from(waiting).unwrap_or(u32::MAX);

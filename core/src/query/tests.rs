@@ -116,7 +116,7 @@ fn pages_of_a_choice_follow_each_other_in_any_order() {
 }
 
 #[test]
-fn the_longest_line_is_first_where_that_is_asked() {
+fn the_longest_queue_is_first_where_that_is_asked() {
     let take = |(seq, path): (u64, &str)| {
         let acquire = Acquire {
             holder: Bytes::from_static(b"h"),
@@ -326,7 +326,7 @@ fn a_roster_is_in_order_and_pages_follow_each_other() {
 }
 
 #[test]
-fn those_who_wait_are_told_the_oldest_first() {
+fn waiters_are_listed_oldest_first() {
     let take = |seq, name: &str, wait_ms| {
         let parts = Parts::one(Key::from_text(name).unwrap(), Mode::Exclusive);
         let life = Life::Lease { ttl_ms: 60_000 };
@@ -398,7 +398,7 @@ fn those_who_wait_are_told_the_oldest_first() {
 }
 
 #[test]
-fn who_waits_is_told_for_whom() {
+fn a_waiter_is_listed_with_its_blockers() {
     let take = |seq, names: &[&str], wait_ms| {
         let keys = names.iter().map(|name| Key::from_text(name).unwrap());
         let acquire = Acquire {

@@ -130,7 +130,7 @@ impl Preparing {
     }
 
     /// The first slot that `voter` is to report next, after a part of its promise arrived.
-    fn next_question(&mut self, voter: NodeId, now: HostTime) -> Option<Slot> {
+    fn next_slot_to_report(&mut self, voter: NodeId, now: HostTime) -> Option<Slot> {
         let missing = self.tally.missing(voter)?;
         let took = self.asked.get(&voter).map(|asked| now.since(asked.first));
         let pause = PING_INTERVAL.max(took.unwrap_or_default() * 2);
@@ -320,7 +320,7 @@ impl Replica {
         let is_news = preparing.tally.count(from, piece);
         if from != self.config.me() {
             preparing.move_on(now);
-            if is_news && let Some(next) = preparing.next_question(from, now) {
+            if is_news && let Some(next) = preparing.next_slot_to_report(from, now) {
                 out.push(preparing.ask(from, Some(next), true));
             }
         }

@@ -152,7 +152,12 @@ impl Replica {
     /// server missed may have made it a member, and after a long absence it may be the only server
     /// left to learn that change from. So this server takes decided entries and snapshots from it,
     /// and nothing else.
-    pub(super) fn on_stranger(&mut self, from: NodeId, message: Message, out: &mut Vec<Effect>) {
+    pub(super) fn on_unknown_peer(
+        &mut self,
+        from: NodeId,
+        message: Message,
+        out: &mut Vec<Effect>,
+    ) {
         if !self.config.may_have_joined(from) {
             return;
         }

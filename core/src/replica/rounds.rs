@@ -37,7 +37,7 @@ impl Rounds {
     /// to an earlier start confirms nothing.
     pub(super) fn new(boot: Boot, now: HostTime) -> Self {
         Self {
-            round: boot.first_question(),
+            round: boot.first_query_number(),
             sent: VecDeque::new(),
             next_at: now,
         }

@@ -180,7 +180,7 @@ fn flags_and_numbers_are_read_as_programs_write_them() {
 }
 
 #[test]
-fn a_path_is_no_line_of_a_shell() {
+fn a_path_is_no_shell_command() {
     for good in [
         "data",
         "/var/lib/tenure",

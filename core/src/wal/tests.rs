@@ -424,7 +424,7 @@ fn the_highest_ballot_wins_and_never_the_last_record() {
 /// A later leader proposes the start of an earlier one again, and decided entries stay in the log.
 /// Still only the latest start counts.
 #[test]
-fn the_log_says_who_began_last_also_below_what_is_decided() {
+fn the_log_names_the_latest_leader_start_also_below_what_is_decided() {
     let start =
         |round| Entry::leader_start(ballot(round), ClusterTime::from_nanos(round), &Bytes::new());
     let mut log = Log::new();
@@ -444,7 +444,7 @@ fn the_log_says_who_began_last_also_below_what_is_decided() {
 /// Agreed time depends on the leader that a server followed last, even if all entries accepted from
 /// that leader are decided. Entries that the server only learned as decided do not count.
 #[test]
-fn the_log_says_who_was_followed_last_also_below_what_is_decided() {
+fn the_log_names_the_last_followed_leader_also_below_what_is_decided() {
     let mut log = Log::new();
     log.append(accepted(4, 1, entry(4, 1, 10)));
     log.append(accepted(4, 2, entry(4, 2, 10)));

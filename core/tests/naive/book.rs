@@ -6,7 +6,7 @@ mod servers;
 mod written;
 mod wrong;
 
-use crate::draw::{Again, Ask, Asked, Who};
+use crate::draw::{Again, Ask, Asked, Sender};
 use crate::model::commands::make_other;
 use crate::observe::{Known, Observation};
 use bytes::Bytes;
@@ -243,13 +243,13 @@ impl Book {
             | Ask::Renew { .. }
             | Ask::Convert { .. }
             | Ask::Force { .. } => return self.about_a_grant(ask),
-            Ask::Cancel { who, ticket } => {
+            Ask::Cancel { sender, ticket } => {
                 let (zone, ticket) = self.ticket(*ticket)?;
-                self.from(who, zone, Operation::Cancel { ticket })
+                self.from(sender, zone, Operation::Cancel { ticket })
             }
             Ask::Confirm { ticket, .. } => {
                 let (zone, ticket) = self.ticket(*ticket)?;
-                self.from(&Who::Nobody, zone, Operation::Confirm { ticket })
+                self.from(&Sender::Anonymous, zone, Operation::Confirm { ticket })
             }
             Ask::Left {
                 ticket,
@@ -263,7 +263,7 @@ impl Book {
                     last: self.last_request(ticket, *by, *last)?,
                     returns: *returns,
                 };
-                self.from(&Who::Nobody, zone, left)
+                self.from(&Sender::Anonymous, zone, left)
             }
             Ask::Unheard { answer } => return self.unheard(*answer),
             Ask::Open { .. }
@@ -272,7 +272,7 @@ impl Book {
             | Ask::Close { .. }
             | Ask::Kill { .. } => return self.about_a_session(ask),
             Ask::Resize {
-                who,
+                sender,
                 zone,
                 key,
                 capacity,
@@ -280,20 +280,20 @@ impl Book {
                 // Mostly the lock that is shared by permits.
                 let key = self.known.keys[if *key < 6 { 2 } else { usize::from(*key) % 4 }].clone();
                 let capacity = u32::from(*capacity);
-                self.from(who, zone_of(*zone), Operation::Resize { key, capacity })
+                self.from(sender, zone_of(*zone), Operation::Resize { key, capacity })
             }
             Ask::Write(writing) => return self.write(writing),
             Ask::Access(drawn) => command(zone_of(0), Client::None, self.access(*drawn)),
             Ask::Pass {
-                who,
+                sender,
                 grant,
                 key,
                 fence,
             } => {
                 let (zone, pass) = self.pass(*grant, *key, *fence)?;
-                self.from(who, zone, pass)
+                self.from(sender, zone, pass)
             }
-            Ask::Wrong { who, what } => self.wrong(who, *what),
+            Ask::Wrong { sender, what } => self.wrong(sender, *what),
             Ask::Again { .. } | Ask::Forwarded { .. } => return None,
         })
     }
@@ -301,42 +301,42 @@ impl Book {
     fn about_a_grant(&mut self, ask: &Ask) -> Option<Command> {
         Some(match ask {
             Ask::Release {
-                who,
+                sender,
                 grant,
                 key,
                 all,
             } => {
                 let (zone, fence, key) = self.grant(*grant, *key)?;
                 let all = *all;
-                self.from(who, zone, Operation::Release { key, fence, all })
+                self.from(sender, zone, Operation::Release { key, fence, all })
             }
             Ask::Transfer {
-                who,
+                sender,
                 grant,
                 key,
                 ticket,
             } => {
                 let (zone, transfer) = self.heir(*grant, *key, *ticket)?;
-                self.from(who, zone, transfer)
+                self.from(sender, zone, transfer)
             }
             Ask::Renew {
-                who, grant, ttl, ..
+                sender, grant, ttl, ..
             } => {
                 let (zone, fence, key) = self.grant(*grant, 0)?;
                 let ttl_ms = ttl.map(ttl_of);
-                self.from(who, zone, Operation::Renew { key, fence, ttl_ms })
+                self.from(sender, zone, Operation::Renew { key, fence, ttl_ms })
             }
             Ask::Convert {
-                who,
+                sender,
                 grant,
                 parts,
                 wait,
             } => {
                 let (zone, convert) = self.convert(*grant, parts, *wait)?;
-                self.from(who, zone, Operation::Convert(convert))
+                self.from(sender, zone, Operation::Convert(convert))
             }
             Ask::Force {
-                who,
+                sender,
                 grant,
                 key,
                 after,
@@ -353,7 +353,7 @@ impl Book {
                     after_ms: after.map(after_of),
                     cause: cause("it hangs"),
                 };
-                self.from(who, zone, Operation::Force(force))
+                self.from(sender, zone, Operation::Force(force))
             }
             _ => return None,
         })
@@ -362,7 +362,7 @@ impl Book {
     fn about_a_session(&mut self, ask: &Ask) -> Option<Command> {
         Some(match ask {
             Ask::Open {
-                who,
+                sender,
                 zone,
                 ttl,
                 name,
@@ -376,24 +376,24 @@ impl Book {
                     threads: *threads,
                     grace_ms: grace.map(grace_of),
                 };
-                self.from(who, zone_of(*zone), open)
+                self.from(sender, zone_of(*zone), open)
             }
             Ask::KeepAlive { session, .. } => {
                 let (zone, session) = self.session(*session)?;
-                self.from(&Who::Nobody, zone, Operation::KeepAlive { session })
+                self.from(&Sender::Anonymous, zone, Operation::KeepAlive { session })
             }
             Ask::Detach { session, .. } => {
                 let (zone, session) = self.session(*session)?;
-                self.from(&Who::Nobody, zone, Operation::Detach { session })
+                self.from(&Sender::Anonymous, zone, Operation::Detach { session })
             }
-            Ask::Close { who, session } => {
+            Ask::Close { sender, session } => {
                 let (zone, session) = self.session(*session)?;
-                self.from(who, zone, Operation::CloseSession { session })
+                self.from(sender, zone, Operation::CloseSession { session })
             }
-            Ask::Kill { who, session } => {
+            Ask::Kill { sender, session } => {
                 let (zone, session) = self.session(*session)?;
                 let cause = cause("it hangs");
-                self.from(who, zone, Operation::Kill(Kill { session, cause }))
+                self.from(sender, zone, Operation::Kill(Kill { session, cause }))
             }
             _ => return None,
         })

@@ -61,9 +61,9 @@ pub(crate) enum Gap {
 
 /// The client that sends a request.
 #[derive(Clone, Debug)]
-pub(crate) enum Who {
+pub(crate) enum Sender {
     /// A connection without session or key.
-    Nobody,
+    Anonymous,
     /// A client with an `Idempotency-Key`.
     Named,
     Session {
@@ -87,20 +87,20 @@ pub(crate) enum Number {
 pub(crate) enum Ask {
     Acquire(Claim),
     Release {
-        who: Who,
+        sender: Sender,
         grant: u8,
         key: u8,
         all: bool,
     },
     /// The holder hands the lock to a waiting client.
     Transfer {
-        who: Who,
+        sender: Sender,
         grant: u8,
         key: u8,
         ticket: u8,
     },
     Renew {
-        who: Who,
+        sender: Sender,
         grant: u8,
         ttl: Option<u8>,
         /// Whether the server knows the end of the lease.
@@ -108,20 +108,20 @@ pub(crate) enum Ask {
     },
     /// Converts some locks of a grant: each key by its index, and a mode as in a claim.
     Convert {
-        who: Who,
+        sender: Sender,
         grant: u8,
         parts: Vec<(u8, u8)>,
         wait: u8,
     },
     /// An operator takes the grant, or revokes it.
     Force {
-        who: Who,
+        sender: Sender,
         grant: u8,
         key: u8,
         after: Option<u8>,
     },
     Cancel {
-        who: Who,
+        sender: Sender,
         ticket: u8,
     },
     Confirm {
@@ -140,7 +140,7 @@ pub(crate) enum Ask {
         answer: u8,
     },
     Open {
-        who: Who,
+        sender: Sender,
         zone: u8,
         ttl: u8,
         name: u8,
@@ -157,16 +157,16 @@ pub(crate) enum Ask {
         by: Server,
     },
     Close {
-        who: Who,
+        sender: Sender,
         session: u8,
     },
     /// An operator ends the session.
     Kill {
-        who: Who,
+        sender: Sender,
         session: u8,
     },
     Resize {
-        who: Who,
+        sender: Sender,
         zone: u8,
         key: u8,
         capacity: u8,
@@ -176,7 +176,7 @@ pub(crate) enum Ask {
     Access(u8),
     /// A storage checks a fence at a gate, or removes the gate.
     Pass {
-        who: Who,
+        sender: Sender,
         grant: u8,
         key: u8,
         fence: u8,
@@ -192,7 +192,7 @@ pub(crate) enum Ask {
     },
     /// An invalid request.
     Wrong {
-        who: Who,
+        sender: Sender,
         what: u8,
     },
 }
@@ -216,7 +216,7 @@ pub(crate) enum Again {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Claim {
-    pub(crate) who: Who,
+    pub(crate) sender: Sender,
     pub(crate) zone: u8,
     pub(crate) parts: Vec<(u8, u8)>,
     pub(crate) life: u8,
@@ -293,17 +293,17 @@ fn gap(mood: Mood) -> impl Strategy<Value = Gap> {
     ]
 }
 
-fn who(mood: Mood) -> impl Strategy<Value = Who> {
+fn sender(mood: Mood) -> impl Strategy<Value = Sender> {
     let number = prop_oneof![
         20 => (0u8..3).prop_map(|unconfirmed| Number::Next { unconfirmed }),
         1 => Just(Number::Beyond),
         1 => Just(Number::Confirmed),
     ];
-    let session = (0u8..8, number).prop_map(|(nth, number)| Who::Session { nth, number });
+    let session = (0u8..8, number).prop_map(|(nth, number)| Sender::Session { nth, number });
     // There are few keys, and a key is free again only after some time.
     prop_oneof![
-        24 => Just(Who::Nobody),
-        mood.ends(16) => Just(Who::Named),
+        24 => Just(Sender::Anonymous),
+        mood.ends(16) => Just(Sender::Named),
         48 => session,
     ]
 }
@@ -330,10 +330,10 @@ fn ask(mood: Mood) -> impl Strategy<Value = Ask> {
 fn to_have(mood: Mood) -> impl Strategy<Value = Ask> {
     prop_oneof![
         20 => claim(mood).prop_map(Ask::Acquire),
-        8 => (who(mood), 0u8..8, 0u8..8, 0u8..6)
-            .prop_map(|(who, grant, key, ticket)| Ask::Transfer { who, grant, key, ticket }),
-        10 => (who(mood), 0u8..8, vec((0u8..5, 0u8..SHARES), 1..4), 0u8..8)
-            .prop_map(|(who, grant, parts, wait)| Ask::Convert { who, grant, parts, wait }),
+        8 => (sender(mood), 0u8..8, 0u8..8, 0u8..6)
+            .prop_map(|(sender, grant, key, ticket)| Ask::Transfer { sender, grant, key, ticket }),
+        10 => (sender(mood), 0u8..8, vec((0u8..5, 0u8..SHARES), 1..4), 0u8..8)
+            .prop_map(|(sender, grant, parts, wait)| Ask::Convert { sender, grant, parts, wait }),
         6 => (0u8..6, server()).prop_map(|(ticket, by)| Ask::Confirm { ticket, by }),
         7 => (0u8..8, again()).prop_map(|(nth, how)| Ask::Again { nth, how }),
         2 => (0u8..6).prop_map(|nth| Ask::Forwarded { nth }),
@@ -342,24 +342,24 @@ fn to_have(mood: Mood) -> impl Strategy<Value = Ask> {
 
 fn to_stay(mood: Mood) -> impl Strategy<Value = Ask> {
     prop_oneof![
-        4 => (who(mood), 0u8..8, proptest::option::of(0u8..4), 0u8..8)
-            .prop_map(|(who, grant, ttl, knows)| Ask::Renew { who, grant, ttl, knows }),
+        4 => (sender(mood), 0u8..8, proptest::option::of(0u8..4), 0u8..8)
+            .prop_map(|(sender, grant, ttl, knows)| Ask::Renew { sender, grant, ttl, knows }),
         3 => open(mood),
         8 => (0u8..8, server()).prop_map(|(session, by)| Ask::KeepAlive { session, by }),
         4 => (0u8..8, server()).prop_map(|(session, by)| Ask::Detach { session, by }),
         6 => writing::writing(mood).prop_map(Ask::Write),
-        4 => (who(mood), 0u8..8, 0u8..8, 0u8..12)
-            .prop_map(|(who, grant, key, fence)| Ask::Pass { who, grant, key, fence }),
+        4 => (sender(mood), 0u8..8, 0u8..8, 0u8..12)
+            .prop_map(|(sender, grant, key, fence)| Ask::Pass { sender, grant, key, fence }),
         mood.ends(2) => (0u8..10).prop_map(Ask::Access),
-        1 => (who(mood), 0u8..WRONGS).prop_map(|(who, what)| Ask::Wrong { who, what }),
+        1 => (sender(mood), 0u8..WRONGS).prop_map(|(sender, what)| Ask::Wrong { sender, what }),
     ]
 }
 
 fn open(mood: Mood) -> impl Strategy<Value = Ask> {
     let kind = (any::<bool>(), proptest::option::of(0u8..3));
-    (who(mood), 0u8..ZONES, 0u8..5, 0u8..4, kind).prop_map(
-        |(who, zone, ttl, name, (threads, grace))| Ask::Open {
-            who,
+    (sender(mood), 0u8..ZONES, 0u8..5, 0u8..4, kind).prop_map(
+        |(sender, zone, ttl, name, (threads, grace))| Ask::Open {
+            sender,
             zone,
             ttl,
             name,
@@ -379,18 +379,18 @@ fn server() -> impl Strategy<Value = Server> {
 /// Requests that make room for others.
 fn to_end(mood: Mood) -> impl Strategy<Value = Ask> {
     prop_oneof![
-        8 => (who(mood), 0u8..8, 0u8..8, any::<bool>())
-            .prop_map(|(who, grant, key, all)| Ask::Release { who, grant, key, all }),
-        9 => (who(mood), 0u8..8, 0u8..8, proptest::option::of(0u8..6))
-            .prop_map(|(who, grant, key, after)| Ask::Force { who, grant, key, after }),
-        3 => (who(mood), 0u8..6).prop_map(|(who, ticket)| Ask::Cancel { who, ticket }),
+        8 => (sender(mood), 0u8..8, 0u8..8, any::<bool>())
+            .prop_map(|(sender, grant, key, all)| Ask::Release { sender, grant, key, all }),
+        9 => (sender(mood), 0u8..8, 0u8..8, proptest::option::of(0u8..6))
+            .prop_map(|(sender, grant, key, after)| Ask::Force { sender, grant, key, after }),
+        3 => (sender(mood), 0u8..6).prop_map(|(sender, ticket)| Ask::Cancel { sender, ticket }),
         8 => (0u8..6, server(), 0u8..8, any::<bool>())
             .prop_map(|(ticket, by, last, returns)| Ask::Left { ticket, by, last, returns }),
         4 => (0u8..4).prop_map(|answer| Ask::Unheard { answer }),
-        1 => (who(mood), 0u8..8).prop_map(|(who, session)| Ask::Close { who, session }),
-        1 => (who(mood), 0u8..8).prop_map(|(who, session)| Ask::Kill { who, session }),
-        2 => (who(mood), 0u8..ZONES, 0u8..8, 1u8..5)
-            .prop_map(|(who, zone, key, capacity)| Ask::Resize { who, zone, key, capacity }),
+        1 => (sender(mood), 0u8..8).prop_map(|(sender, session)| Ask::Close { sender, session }),
+        1 => (sender(mood), 0u8..8).prop_map(|(sender, session)| Ask::Kill { sender, session }),
+        2 => (sender(mood), 0u8..ZONES, 0u8..8, 1u8..5)
+            .prop_map(|(sender, zone, key, capacity)| Ask::Resize { sender, zone, key, capacity }),
     ]
 }
 
@@ -424,9 +424,9 @@ fn claim(mood: Mood) -> impl Strategy<Value = Claim> {
     let life = prop_oneof![16 => life, 1 => 6u8..9];
     let times = (life, wait, 0u8..30, 0u8..12);
     let kind = (any::<bool>(), 0u8..18, 0u8..8);
-    (who(mood), 0u8..ZONES, parts, times, kind).prop_map(
-        |(who, zone, parts, (life, wait, delay, priority), (reentrant, any, tolerates))| Claim {
-            who,
+    (sender(mood), 0u8..ZONES, parts, times, kind).prop_map(
+        |(sender, zone, parts, (life, wait, delay, priority), (reentrant, any, tolerates))| Claim {
+            sender,
             zone,
             parts,
             life,

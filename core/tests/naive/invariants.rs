@@ -217,7 +217,7 @@ impl Ledger {
         self.hear(step)?;
         self.limits_hold()?;
         self.views(step)?;
-        self.nobody_waits_for_itself(step)
+        self.no_session_waits_for_itself(step)
     }
 
     /// After a change of leader no ttl ends for a while, unless it had ended `before`.

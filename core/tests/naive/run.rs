@@ -1,7 +1,7 @@
 //! Runs the machine and the model, and compares them.
 
 use crate::book::Book;
-use crate::draw::{self, Ask, Asked, Gap, Step, Who};
+use crate::draw::{self, Ask, Asked, Gap, Sender, Step};
 use crate::input::{Input, Kind};
 use crate::invariants::{self, Broken, Ledger};
 use crate::model::Model;
@@ -94,7 +94,7 @@ impl World {
     fn found(&mut self) {
         let gap = || Gap::Millis(1);
         let open = |zone| Ask::Open {
-            who: Who::Nobody,
+            sender: Sender::Anonymous,
             zone,
             ttl: 4,
             name: 0,

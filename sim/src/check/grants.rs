@@ -152,7 +152,7 @@ impl Grants {
             Answer::Renewed { fence, ttl_ms, .. } => {
                 let until = after(self.stamp(slot), *ttl_ms);
                 promise(&mut self.leases, *fence, slot, until);
-                self.meets_nobody(*fence, errors);
+                self.overlaps_no_grant(*fence, errors);
             }
             Answer::SessionOpened { session, ttl_ms } => {
                 // A retry gets the same answer, and does not prolong the session. The session's
@@ -199,7 +199,7 @@ impl Grants {
         }
         self.told.insert(grant.fence, told);
         self.rises(grant.fence, slot, errors);
-        self.meets_nobody(grant.fence, errors);
+        self.overlaps_no_grant(grant.fence, errors);
     }
 
     /// Whether a grant is what this claim asked for. If the holder converted it meanwhile, only the
@@ -235,7 +235,7 @@ impl Grants {
 
     /// Checks that of two grants that exclude each other the first has ended when the second
     /// begins.
-    fn meets_nobody(&self, fence: Fence, errors: &mut Violations) {
+    fn overlaps_no_grant(&self, fence: Fence, errors: &mut Violations) {
         let Some(told) = self.told.get(&fence) else {
             return;
         };

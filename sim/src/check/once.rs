@@ -97,7 +97,7 @@ impl Once {
     }
 
     /// A client asks for a dry run. Without a name it can't be told from a real command.
-    pub fn on_question(&mut self, command: &Command) {
+    pub fn on_dry_run(&mut self, command: &Command) {
         if command.client != Client::None {
             self.questions.insert(identity(command));
         }

@@ -65,10 +65,10 @@ impl Order {
         errors: &mut Violations,
     ) -> bool {
         let turn = QueueKey::of(acquire, came, ticket);
-        let passes = self.line_up((zone, &acquire.parts), turn, acquire.any.is_some(), errors);
+        let passes = self.enqueue((zone, &acquire.parts), turn, acquire.any.is_some(), errors);
         if acquire.parts.indirect().is_some() {
             // The log does not tell in which queue it waits. It must still pass no other claim.
-            self.leave_lines(ticket);
+            self.leave_queues(ticket);
         }
         passes
     }
@@ -81,10 +81,10 @@ impl Order {
         errors: &mut Violations,
     ) {
         let turn = QueueKey::of_conversion(came, ticket);
-        self.line_up((zone, parts), turn, false, errors);
+        self.enqueue((zone, parts), turn, false, errors);
     }
 
-    fn line_up(
+    fn enqueue(
         &mut self,
         (zone, parts): (ZoneId, &Parts),
         turn: QueueKey,
@@ -128,7 +128,7 @@ impl Order {
         self.served.remove(&ticket);
         self.any.remove(&ticket);
         self.away.insert(ticket);
-        self.leave_lines(ticket);
+        self.leave_queues(ticket);
     }
 
     /// A ticket was granted or offered its locks.
@@ -174,7 +174,7 @@ impl Order {
     ) {
         let newest = TicketId::new(u64::MAX);
         let turn = QueueKey::of(acquire, came, newest);
-        self.passes_nobody((zone, &acquire.parts), turn, errors);
+        self.overtakes_no_claim((zone, &acquire.parts), turn, errors);
     }
 
     /// A holder got a stronger mode at once. Checks that it delays no earlier conversion.
@@ -184,10 +184,10 @@ impl Order {
         errors: &mut Violations,
     ) {
         let turn = QueueKey::of_conversion(came, TicketId::new(u64::MAX));
-        self.passes_nobody((zone, parts), turn, errors);
+        self.overtakes_no_claim((zone, parts), turn, errors);
     }
 
-    fn passes_nobody(
+    fn overtakes_no_claim(
         &self,
         (zone, parts): (ZoneId, &Parts),
         turn: QueueKey,
@@ -206,11 +206,11 @@ impl Order {
         self.served.remove(&ticket);
         self.any.remove(&ticket);
         self.away.remove(&ticket);
-        self.leave_lines(ticket);
+        self.leave_queues(ticket);
         self.of_ticket.remove(&ticket);
     }
 
-    fn leave_lines(&mut self, ticket: TicketId) {
+    fn leave_queues(&mut self, ticket: TicketId) {
         let Some((zone, turn, parts)) = self.of_ticket.get(&ticket) else {
             return;
         };

@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn a_place_that_is_tried_again_soon_failed_or_is_wanted_anew() {
+    fn a_location_that_is_tried_again_soon_failed_or_is_preferred_anew() {
         assert!(breaks(&[(5, 7), (16, 7)]), "it did not stay there");
         assert!(!breaks(&[(5, 7), (35, 7)]), "half a minute later");
         assert!(!breaks(&[(5, 7), (16, 9)]), "it was wanted back");

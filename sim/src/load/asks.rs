@@ -71,7 +71,7 @@ impl Client {
         } else if self.rand.chance(self.knobs.forge_ppm) {
             self.forge(scene);
         } else if self.rand.chance(20_000) {
-            self.leave_a_line(scene);
+            self.leave_a_queue(scene);
         } else if self.rand.chance(5_000) {
             self.close(scene);
         } else if self.rand.chance(10_000) {
@@ -157,7 +157,7 @@ impl Client {
         for fence in fences {
             self.let_go(fence, scene);
         }
-        self.leave_a_line(scene);
+        self.leave_a_queue(scene);
         if self.held.is_empty() && self.ops.is_empty() {
             self.close(scene);
         }
@@ -379,7 +379,7 @@ impl Client {
         held.any(|held| held.parts.of(key).is_some()) || ops.any(|op| op.doing.is_for(key))
     }
 
-    fn leave_a_line(&mut self, scene: &mut Scene<'_>) {
+    fn leave_a_queue(&mut self, scene: &mut Scene<'_>) {
         let waiting = self
             .ops
             .iter()

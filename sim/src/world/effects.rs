@@ -246,7 +246,7 @@ impl World {
                     .sometimes(*why == Why::Drains, Mark::HandsOverDrained);
                 if *why == Why::Location {
                     self.marks.hit(Mark::Relocated);
-                    self.judge_place(index, *to);
+                    self.check_location(index, *to);
                 }
             }
             OperatorEvent::KeepsLeading { .. } => self.marks.hit(Mark::KeepsLeading),
@@ -298,7 +298,7 @@ impl World {
         }
     }
 
-    fn judge_place(&mut self, index: usize, to: NodeId) {
+    fn check_location(&mut self, index: usize, to: NodeId) {
         let server = &self.servers[index];
         if let Some(process) = server.process_ref()
             && self.plan.bad_clock != Some(index)

@@ -410,7 +410,7 @@ impl World {
     }
 
     /// Whether nothing waits for a decision, because clients only read.
-    fn nobody_waits(&self) -> bool {
+    fn no_command_waits(&self) -> bool {
         let mut processes = self
             .servers
             .iter()
@@ -427,7 +427,7 @@ impl World {
             .votes
             .chosen(chosen)
             .map(|chosen| chosen.ballot);
-        let serves = chosen > self.graphs.chosen || self.nobody_waits();
+        let serves = chosen > self.graphs.chosen || self.no_command_waits();
         let ruler = self.ruler().filter(|(index, ballot)| {
             let moved = !graph.moves_the_leader() || *index != self.graphs.leader;
             moved && self.is_hub(*index) && Some(*ballot) == under && serves

@@ -12,7 +12,7 @@ const SOON: Duration = Duration::from_millis(1_500);
 
 impl World {
     /// Checks all clients that wait for one lock, and claims whose connections were lost.
-    pub(super) fn judge_lines(&mut self) {
+    pub(super) fn check_queues(&mut self) {
         let is_settled = self.now >= self.plan.safety + SETTLED;
         if !self.plan.lines || self.phase == Phase::Safety || !is_settled {
             return;

@@ -64,7 +64,7 @@ impl World {
     }
 
     /// Checks that the changes of members are complete, if all members are healthy.
-    fn judge_wishes(&mut self, shared: &Shared) {
+    fn check_member_changes(&mut self, shared: &Shared) {
         let mut members = shared.members().iter().filter(|member| member.is_in());
         if !members.all(|member| self.servers[index_of(member.node)].is_whole()) {
             return;
@@ -186,7 +186,7 @@ impl World {
             .check(leaders == 1, "a whole majority has one leader", || {
                 format!("{leaders} lead at the end")
             });
-        self.judge_wishes(&shared);
+        self.check_member_changes(&shared);
         let stays = drained.filter(|_| could_lead);
         self.checkers.errors.check(
             stays.is_none(),

@@ -25,7 +25,7 @@ impl World {
         if audit && let Some(process) = server.process_ref() {
             self.checkers.audit(index, &process.node);
             self.checkers.look_for_orphans(server);
-            self.judge_lines();
+            self.check_queues();
         }
         let server = &self.servers[index];
         self.checkers.watch(server, outputs, &mut self.marks);

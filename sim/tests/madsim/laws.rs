@@ -167,7 +167,7 @@ fn locks_exclude_and_last_through_every_trouble() {
         assert!(faults.all_happened(), "some trouble never came: {faults:?}");
         let torn = disks.cuts > 0 && disks.atoms_lost > 0 && disks.torn > 0;
         assert!(torn, "no power cut hurt: {disks:?}");
-        assert!(lost > 0, "nobody lost a lock by time");
+        assert!(lost > 0, "no client lost a lock by time");
     }
 }
 
@@ -189,5 +189,8 @@ fn a_disk_that_lies_is_caught() {
         let run = std::thread::spawn(move || run(seed, Disk::Lies));
         run.join().is_err()
     });
-    assert!(caught, "acknowledged locks were lost, and nobody saw it");
+    assert!(
+        caught,
+        "acknowledged locks were lost, and no checker saw it"
+    );
 }

@@ -57,7 +57,7 @@ impl Secrets {
 }
 
 /// Takes a lock and opens a session, and looks for every secret of the cluster wherever others may read.
-pub(super) fn are_told_to_nobody_else(hosts: &Hosts, invitations: &str, key_of_ci: &str) {
+pub(super) fn do_not_leak(hosts: &Hosts, invitations: &str, key_of_ci: &str) {
     let key_of_eve = hosts.user("eve", &["--allow", "read *", "--zone", "*"]);
     let ask = |key: &str, method: &str, path: &str| {
         let url = format!("https://{}:7600{path}", Network::remote_address(2));

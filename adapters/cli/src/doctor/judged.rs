@@ -48,7 +48,10 @@ fn alike<T: Ord>(
 }
 
 /// The values and the servers that report them, in one line.
-fn who_says<T: Ord>(said: &BTreeMap<T, Vec<String>>, name: impl Fn(&T) -> String) -> String {
+fn values_by_server<T: Ord>(
+    said: &BTreeMap<T, Vec<String>>,
+    name: impl Fn(&T) -> String,
+) -> String {
     let all = said.iter();
     let all = all.map(|(what, ids)| format!("{}: server {}", name(what), ids.join(", ")));
     joined(all, "; ")

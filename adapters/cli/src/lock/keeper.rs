@@ -63,7 +63,7 @@ pub(super) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
         None => request,
     };
     let guard = select! { biased;
-        never = tell_who_has_it(asked, &lock.claim) => match never {},
+        never = print_holder(asked, &lock.claim) => match never {},
         guard = request.wait(wait).acquire() => guard.map_err(|error| not_acquired(&error))?,
         _ = over.come() => {
             take_leave(client).await; // leaves the queue
@@ -142,7 +142,7 @@ pub(super) fn margin_of(ttl: Duration) -> Duration {
 }
 
 /// Prints which client holds the lock, if it is not granted soon.
-async fn tell_who_has_it(request: LockRequest, claim: &ClaimArgs) -> Infallible {
+async fn print_holder(request: LockRequest, claim: &ClaimArgs) -> Infallible {
     clock::sleep(SILENCE).await;
     let explain = async |request: LockRequest| request.explain().await.map(|seen| seen.value);
     let Ok(Explained::Wait { by, .. }) = explain(request.clone()).await else {

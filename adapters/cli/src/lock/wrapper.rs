@@ -229,18 +229,18 @@ impl<'a> Wrapper<'a> {
                     Some(Signal::CONT) | None => {}
                     Some(_) => {
                         self.note(signal);
-                        self.leave_the_line();
+                        self.leave_the_queue();
                     }
                 },
                 start = &mut self.keeper.granted, if self.ready.is_some() => {
                     match (start, self.ready.take()) {
                         (Ok(start), Some(ready)) => return Some((ready, start)),
-                        _ => self.leave_the_line(), // the keeper says why
+                        _ => self.leave_the_queue(), // the keeper says why
                     }
                 }
                 child = self.children.next() => match child {
                     Some((pid, status)) if self.is_ready(pid) => if !status.stopped() {
-                        self.leave_the_line(); // there is nothing more to run
+                        self.leave_the_queue(); // there is nothing more to run
                     }
                     child => if self.is_kept_no_more(child) {
                         return None;
@@ -250,7 +250,7 @@ impl<'a> Wrapper<'a> {
         }
     }
 
-    fn leave_the_line(&mut self) {
+    fn leave_the_queue(&mut self) {
         self.ready = None;
         self.keeper.release(CommandEnd {
             result: CommandResult::Interrupted,

@@ -192,7 +192,7 @@ fn a_lock_lives_on_and_is_shared_otherwise() {
 }
 
 #[test]
-fn who_waits_is_sent_away() {
+fn an_operator_cancels_a_waiter() {
     let service = Service::start();
     service.good(&["acquire", "a"]);
     let (waits, ticket) = service.waits("a", &[]);

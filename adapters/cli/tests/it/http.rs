@@ -27,7 +27,7 @@ fn curl(line: &str) -> (String, String) {
 }
 
 #[test]
-fn the_line_that_the_server_prints_takes_a_lock() {
+fn the_command_that_the_server_prints_takes_a_lock() {
     let folder = tempfile::tempdir().expect("there is room");
     let data = folder.path().join("data");
     let data = data.to_str().expect("the folder's name is text");

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tenure_client::{Client, Loss, Options, SessionOptions};
 
 #[test]
-fn an_operator_takes_the_lock_that_he_looked_at() {
+fn an_operator_takes_the_grant_that_was_inspected() {
     let service = Service::start();
     let words = [
         "acquire",
@@ -85,7 +85,7 @@ fn a_command_whose_lock_is_wanted_back_is_told_and_ended_in_time() {
 }
 
 #[test]
-fn an_operator_ends_the_session_that_he_looked_at() {
+fn an_operator_ends_the_session_that_was_inspected() {
     let service = Service::start();
     let kill = |session: &str| {
         let words = ["kill", session, "--force", "--reason", "host-7 burnt down"];

@@ -8,7 +8,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 #[test]
-fn who_finds_no_server_hears_whom_he_asked_and_what_each_said() {
+fn a_command_that_finds_no_server_lists_each_address_with_its_error() {
     let service = Service::start();
     let (http, unused) = (service.http(), "127.0.0.1:9");
     let both = format!("{unused},{http}");
@@ -21,7 +21,7 @@ fn who_finds_no_server_hears_whom_he_asked_and_what_each_said() {
 
 /// Commands of other programs, and commands that lack an argument.
 #[test]
-fn who_is_refused_hears_what_to_say() {
+fn a_wrong_command_is_answered_with_the_right_one() {
     let cases = [
         (&["unlock", "a"][..], "`tenure release`"),
         (&["list"], "`tenure ls`"),
@@ -42,7 +42,7 @@ fn who_is_refused_hears_what_to_say() {
 }
 
 #[test]
-fn who_waits_for_a_server_at_a_terminal_hears_so() {
+fn a_user_at_a_terminal_is_told_of_the_wait_for_a_server() {
     let show = [
         "show",
         "a",
@@ -56,7 +56,7 @@ fn who_waits_for_a_server_at_a_terminal_hears_so() {
 }
 
 #[test]
-fn what_only_the_server_knows_to_be_wrong_is_a_wrong_word_too() {
+fn an_argument_that_only_the_server_refuses_is_a_usage_error_too() {
     let service = Service::start();
     let zone = service.run(&["lock", "a", "--zone", "missing", "--", "true"]);
     assert_fails(&zone, 2, &["there is no such zone"]);
@@ -82,7 +82,7 @@ fn what_was_written_finds_the_lock() {
 
 /// The process that took the lock has ended when a user reads the holder's name.
 #[test]
-fn a_lock_is_held_in_the_name_of_who_ran_the_command() {
+fn a_lock_is_held_in_the_name_of_the_user_that_ran_the_command() {
     let service = Service::start();
     let printed = service.good(&["acquire", "a", "-o", "json"]);
     assert!(!token_of(&printed).is_empty());
@@ -93,7 +93,7 @@ fn a_lock_is_held_in_the_name_of_who_ran_the_command() {
 /// The key file is readable by all users, and the server has neither an invitation nor a member to
 /// ask.
 #[test]
-fn what_a_newcomer_lacks_is_named_before_it_starts() {
+fn what_a_joining_server_lacks_is_named_before_it_starts() {
     let folder = tempfile::tempdir().expect("there is room");
     let (key, file) = (folder.path().join("key"), folder.path().join("t.toml"));
     let path = |path: &Path| path.to_str().expect("it is text").to_owned();
@@ -120,7 +120,7 @@ fn what_a_newcomer_lacks_is_named_before_it_starts() {
 }
 
 #[test]
-fn shells_and_man_know_all_words() {
+fn completions_and_man_pages_know_all_commands() {
     for shell in ["bash", "zsh", "fish"] {
         let script = output(&["completion", shell]);
         let script = String::from_utf8_lossy(&script.stdout).into_owned();

@@ -246,7 +246,7 @@ fn what_became_of_a_lock_is_told() {
 }
 
 #[test]
-fn words_that_make_no_sense_change_nothing() {
+fn invalid_arguments_change_nothing() {
     let service = Service::start();
     let banana = service.run(&["acquire", "a", "--ttl", "banana"]);
     let error = String::from_utf8_lossy(&banana.stderr).into_owned();
@@ -322,7 +322,7 @@ fn an_operator_reads_changes_and_reads_again() {
 }
 
 #[test]
-fn a_transfer_says_who_leads() {
+fn a_leader_transfer_names_the_leader() {
     let folder = tempfile::tempdir().expect("there is room");
     let data = folder.path().join("data");
     let (data, port) = (data.to_str().expect("it is text"), free_ports());
@@ -490,7 +490,7 @@ fn a_killed_wrapper_takes_its_command_along() {
 
 /// Its connection ends with it, so its ttl does not matter.
 #[test]
-fn the_lock_of_a_killed_wrapper_is_soon_anothers() {
+fn the_lock_of_a_killed_wrapper_soon_goes_to_another_client() {
     let service = Service::start();
     let pid = service.file("pid");
     let script = format!("echo $$ >{pid}; exec sleep 600");

@@ -41,7 +41,7 @@ fn locks_are_written_on_and_one_of_them_is_taken() {
 }
 
 #[test]
-fn who_leads_is_observed() {
+fn observe_prints_the_leader_of_an_election() {
     let service = Service::start();
     let mut observe = service.command(&["observe", "leader"]);
     let mut observe = observe

@@ -42,7 +42,10 @@ fn a_grant_is_converted_by_its_proof() {
         let less = other.convert(proof.clone(), parts(Mode::Shared), wait);
         assert_eq!(less.await.expect("less is had at once"), None);
         let more = other.convert(proof.clone(), parts(Mode::Exclusive), wait);
-        let (grant, next) = more.await.expect("nobody reads").expect("it is another");
+        let (grant, next) = more
+            .await
+            .expect("no reader is left")
+            .expect("it is another");
         assert!(grant.fence > proof.fence);
         let old = other.renew(proof, None).await.expect_err("it has ended");
         assert!(old.is(codes::NOT_HELD), "{old}");
@@ -51,7 +54,7 @@ fn a_grant_is_converted_by_its_proof() {
 }
 
 #[test]
-fn a_pool_grows_and_who_waits_for_too_much_is_sent_away() {
+fn a_pool_grows_and_a_waiter_for_too_many_permits_is_refused() {
     test(async {
         let server = Server::start().await;
         let client = client(&server);

@@ -45,7 +45,7 @@ fn a_lock_is_shared_otherwise() {
 
         other.release().await.expect("the server answers");
         let more = guard.convert(Mode::Exclusive, AT_ONCE).await;
-        more.expect("nobody else has it");
+        more.expect("no other client has it");
         assert_eq!(mode(&guard), Mode::Exclusive);
         assert!(guard.fence() > fence);
         assert!(matches!(guard.news(), News::Until(Some(_))));
@@ -66,7 +66,7 @@ fn less_is_relied_on_from_the_call_on() {
 }
 
 #[test]
-fn who_does_not_wait_for_more_has_lost_the_lock_if_it_comes() {
+fn a_holder_that_abandons_an_upgrade_loses_the_lock_if_it_is_granted() {
     test(async {
         let server = Server::start().await;
         let (alice, bob) = (in_session(&server, 60_000), client(&server));

@@ -14,7 +14,7 @@ pub(super) fn cause() -> Cause {
 }
 
 #[test]
-fn whose_lock_is_taken_hears_of_it() {
+fn a_holder_is_told_that_its_lock_was_taken() {
     test(async {
         let server = Server::start().await;
         let (holder, operator) = (in_session(&server, 1_000), client(&server));
@@ -50,7 +50,7 @@ fn whose_lock_is_taken_hears_of_it() {
 
 /// Revokes a session's lock and a lease. A holder that releases early lets the next client in.
 #[test]
-fn whose_lock_is_wanted_back_hears_until_when_he_has_it() {
+fn the_holder_of_a_revoked_lock_is_told_its_deadline() {
     test(async {
         let server = Server::start().await;
         let operator = client(&server);
@@ -85,7 +85,7 @@ fn whose_lock_is_wanted_back_hears_until_when_he_has_it() {
 }
 
 #[test]
-fn whose_session_is_ended_hears_by_whom_and_opens_another() {
+fn a_client_is_told_which_operator_ended_its_session_and_opens_another() {
     test(async {
         let server = Server::start().await;
         let (holder, operator) = (in_session(&server, 1_000), in_session(&server, 1_000));
@@ -98,7 +98,7 @@ fn whose_session_is_ended_hears_by_whom_and_opens_another() {
             cause: cause(),
         };
         let refused = operator.kill_session(kill(SessionId::new(7))).await;
-        let refused = refused.expect_err("nobody has it");
+        let refused = refused.expect_err("it is free");
         assert!(refused.is(codes::NO_SUCH_SESSION), "{refused}");
 
         let session = guard.grant().session.expect("it lives with one");
@@ -107,7 +107,7 @@ fn whose_session_is_ended_hears_by_whom_and_opens_another() {
         assert_eq!(killed.session, session);
         assert!(killed.remaining <= Duration::from_secs(1));
         assert_eq!(guard.lost().await, Loss::Killed);
-        own.release().await.expect("his own session lives on");
+        own.release().await.expect("its own session lives on");
         let again = holder.lock("backup/db").acquire().await;
         let again = again.expect("it is free, and there is another session");
         assert_ne!(again.grant().session, Some(session));

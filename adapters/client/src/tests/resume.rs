@@ -14,7 +14,7 @@ async fn resumed(server: &Server, session: SessionText) -> Result<crate::Resumed
 }
 
 #[test]
-fn who_comes_back_has_his_locks_and_his_place_in_line() {
+fn a_resumed_session_has_its_locks_and_its_queue_position() {
     test(async {
         let server = Server::start().await;
         let (first, other) = (in_session(&server, 3_600_000), client(&server));
@@ -71,7 +71,7 @@ fn who_comes_back_has_his_locks_and_his_place_in_line() {
 }
 
 #[test]
-fn nobody_comes_back_to_a_session_that_is_over_or_not_his() {
+fn a_client_cannot_resume_an_ended_or_foreign_session() {
     test(async {
         let server = Server::start().await;
         let first = in_session(&server, 3_600_000);

@@ -12,7 +12,7 @@ fn impatient(server: &Server) -> Client {
 }
 
 #[test]
-fn a_release_that_nobody_waits_for_comes_to_a_server_that_is_back() {
+fn a_background_release_reaches_a_server_that_is_back() {
     test(async {
         let server = Server::start().await;
         let client = client(&server);
@@ -41,7 +41,7 @@ fn a_release_whose_patience_is_over_comes_to_a_server_that_is_back() {
 }
 
 #[test]
-fn who_finishes_waits_for_a_server_that_comes_back() {
+fn a_finishing_client_waits_for_a_server_that_comes_back() {
     test(async {
         let server = Server::start().await;
         let (client, other) = (client(&server), client(&server));
@@ -58,7 +58,7 @@ fn who_finishes_waits_for_a_server_that_comes_back() {
 }
 
 #[test]
-fn who_finishes_without_a_server_waits_no_longer_than_for_a_call() {
+fn a_finishing_client_without_a_server_waits_no_longer_than_for_a_call() {
     test(async {
         let server = Server::start().await;
         let client = impatient(&server);
@@ -105,7 +105,7 @@ fn a_grant_that_was_not_heard_of_is_given_back() {
 }
 
 #[test]
-fn a_claim_in_a_session_whose_future_is_dropped_leaves_its_line() {
+fn a_claim_in_a_session_whose_future_is_dropped_leaves_its_queue() {
     test(async {
         let server = Server::start().await;
         let (alice, bob) = (client(&server), in_session(&server, 60_000));

@@ -20,7 +20,7 @@ fn force(guard: &Guard, after_ms: Option<u64>) -> Force {
 }
 
 #[test]
-fn who_loses_a_lock_hears_it_before_he_would_renew() {
+fn a_holder_learns_of_a_loss_before_its_next_renewal() {
     test(async {
         let server = Server::start().await;
         let (holder, operator) = (client(&server), client(&server));
@@ -42,7 +42,7 @@ fn who_loses_a_lock_hears_it_before_he_would_renew() {
 }
 
 #[test]
-fn whose_lock_is_wanted_back_hears_it_before_he_would_renew() {
+fn a_holder_learns_of_a_revocation_before_its_next_renewal() {
     test(async {
         let server = Server::start().await;
         let (holder, operator) = (client(&server), client(&server));
@@ -56,7 +56,7 @@ fn whose_lock_is_wanted_back_hears_it_before_he_would_renew() {
 
 /// Neither another mode of the same lock is a loss, nor an event under another fence.
 #[test]
-fn who_converts_his_lock_has_not_lost_it() {
+fn a_holder_that_converts_its_lock_has_not_lost_it() {
     test(async {
         let server = Server::start().await;
         let (holder, operator) = (client(&server), client(&server));
@@ -65,7 +65,10 @@ fn who_converts_his_lock_has_not_lost_it() {
         let waited = clock::timeout(Duration::ZERO, guard.lost()).await;
         assert_eq!(waited, None);
         let (mode, at_once) = (Mode::Exclusive, Duration::ZERO);
-        guard.convert(mode, at_once).await.expect("nobody else");
+        guard
+            .convert(mode, at_once)
+            .await
+            .expect("there is no other holder");
         let force = force(&guard, None);
         let lost = spawn(async move { guard.lost().await });
         operator.force_unlock(force).await.expect("it is this one");
@@ -74,7 +77,7 @@ fn who_converts_his_lock_has_not_lost_it() {
 }
 
 #[test]
-fn a_holder_hears_that_somebody_waits() {
+fn a_holder_is_notified_of_a_waiter() {
     test(async {
         let server = Server::start().await;
         let (alice, bob) = (client(&server), client(&server));
@@ -92,7 +95,7 @@ fn a_holder_hears_that_somebody_waits() {
         // A later request returns at once.
         guard.contended().await.expect("the server answers");
         guard.release().await.expect("it is held");
-        let next = waits.await.expect("it ends").expect("it is his turn");
+        let next = waits.await.expect("it ends").expect("it is its turn");
         let contended = spawn(next.contended());
         next.release().await.expect("it is held");
         let told = contended.await.expect("it ends with the grant");

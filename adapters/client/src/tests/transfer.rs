@@ -12,7 +12,7 @@ async fn waiting(by: &Client) -> Vec<TicketId> {
 }
 
 #[test]
-fn the_second_in_line_is_next_if_the_holder_says_so() {
+fn the_second_waiter_is_next_if_the_holder_says_so() {
     test(async {
         let server = Server::start().await;
         let (alice, bob) = (in_session(&server, 10_000), in_session(&server, 10_000));
@@ -29,18 +29,21 @@ fn the_second_in_line_is_next_if_the_holder_says_so() {
         assert!(refused.error.is(codes::NO_SUCH_TICKET), "{refused}");
         let guard = refused.guard.expect("it is still held");
         assert!(matches!(guard.news(), News::Until(Some(_))));
-        guard.transfer(tickets[1]).await.expect("he waits for it");
-        let second: Guard = second.await.expect("it ends").expect("it is his");
+        guard
+            .transfer(tickets[1])
+            .await
+            .expect("the claim waits for it");
+        let second: Guard = second.await.expect("it ends").expect("it is granted");
         assert!(second.fence() > fence);
         second.release().await.expect("the server answers");
-        let first = first.await.expect("it ends").expect("it is his now");
+        let first = first.await.expect("it ends").expect("it is granted");
         first.release().await.expect("the server answers");
     });
 }
 
 /// A client does not remember each lock that it released.
 #[test]
-fn nobody_tells_of_what_was_given_back() {
+fn a_client_forgets_the_locks_that_it_released() {
     test(async {
         let server = Server::start().await;
         let alice = client(&server);

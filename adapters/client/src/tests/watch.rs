@@ -8,7 +8,7 @@ fn kinds(past: &EventPage) -> Vec<What> {
 }
 
 #[test]
-fn who_watches_hears_each_thing_once_and_another_goes_on_from_there() {
+fn a_watcher_gets_each_event_once_and_another_resumes_from_there() {
     test(async {
         let server = Server::start().await;
         let (alice, bob) = (client(&server), client(&server));
@@ -56,7 +56,7 @@ fn who_watches_hears_each_thing_once_and_another_goes_on_from_there() {
 
 /// As in a loop that waits for several things at once.
 #[test]
-fn a_wait_that_is_dropped_goes_on_and_asks_no_second_question() {
+fn a_dropped_wait_continues_and_sends_no_second_query() {
     test(async {
         let server = Server::start().await;
         let alice = client(&server);

@@ -23,7 +23,7 @@ fn one_leads_and_the_others_hear_of_it() {
         // The leader may be visible before its value.
         loop {
             let leader = observing.next().await.expect("it answers");
-            let (of, value) = leads(leader).expect("somebody leads");
+            let (of, value) = leads(leader).expect("there is a leader");
             assert_eq!(of, fence);
             if value.is_some_and(|value| value == "10.0.0.1") {
                 break;

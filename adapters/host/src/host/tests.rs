@@ -32,7 +32,7 @@ fn a_halted_host_goes_when_its_last_sync_ends_between_two_of_its_steps() {
 
 /// A server without clients and peers may have no other event for a long time.
 #[test]
-fn a_question_about_age_is_answered_though_there_is_nothing_else_to_do() {
+fn a_query_about_age_is_answered_by_an_idle_server() {
     test(async {
         let rig = start_with(SyncMode::Inline, false, None, |host| spawn(host.run()));
         for _ in 0..3 {

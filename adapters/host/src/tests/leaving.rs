@@ -8,7 +8,7 @@ use tenure_core::replica::message::Message;
 /// Otherwise a grant that is decided in the round in which its caller hangs up would be answered,
 /// and stay held without an owner.
 #[test]
-fn the_node_hears_who_went_away_before_what_was_decided_meanwhile() {
+fn the_node_learns_of_hang_ups_before_the_decisions_of_the_same_round() {
     test(async {
         let rig = start(SyncMode::Thread, true);
         let conn = caller(&rig).await;

@@ -67,7 +67,7 @@ fn an_address_that_others_read_otherwise_is_refused() {
 }
 
 #[test]
-fn a_question_is_read_from_its_body_too() {
+fn a_query_is_read_from_its_body_too() {
     test(async {
         let world = World::real().await;
         for lock in ["a/1", "a/2", "b"] {

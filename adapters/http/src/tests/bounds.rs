@@ -330,7 +330,7 @@ fn a_client_is_not_told_to_come_back_before_the_log_knows() {
 }
 
 #[test]
-fn the_timer_of_the_edge_tells_the_place_and_never_refuses() {
+fn the_timeout_of_the_handler_reports_the_position_and_never_refuses() {
     test(async move {
         let world = World::scripted(vec![vec![queued()], vec![queued()]]).await;
         let got = world.post("/v1/locks/a?wait=20ms").await;
@@ -348,7 +348,7 @@ fn the_timer_of_the_edge_tells_the_place_and_never_refuses() {
 }
 
 #[test]
-fn a_server_that_stops_leaves_nobody_waiting() {
+fn a_server_that_stops_leaves_no_client_waiting() {
     test(async {
         let world = World::scripted(vec![Vec::new(), Vec::new()]).await;
         let world = Arc::new(world);

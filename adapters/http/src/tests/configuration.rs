@@ -9,7 +9,7 @@ async fn patch(world: &World, address: &str, headers: &[&str]) -> (u16, String) 
 }
 
 #[test]
-fn who_looked_before_another_change_is_refused() {
+fn a_change_based_on_an_old_version_is_refused() {
     test(async {
         let world = World::real().await;
         let if_match = ["If-Match: \"0\""];
@@ -85,7 +85,7 @@ fn a_server_that_hears_too_few_says_so() {
 }
 
 #[test]
-fn who_shall_lead_is_a_member() {
+fn the_target_of_a_leader_transfer_must_be_a_member() {
     test(async {
         let world = World::real().await;
         let got = world.post("/v1/cluster:transfer-leader?to=1").await;

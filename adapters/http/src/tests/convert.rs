@@ -49,7 +49,7 @@ fn a_grant_is_converted() {
 }
 
 #[test]
-fn the_second_of_two_who_would_wait_for_each_other_is_told() {
+fn the_second_of_two_deadlocking_conversions_is_refused() {
     test(async {
         let world = Arc::new(World::real().await);
         let alice = world.post("/v1/locks/a?mode=shared&holder=alice").await;
@@ -61,7 +61,7 @@ fn the_second_of_two_who_would_wait_for_each_other_is_told() {
             let (world, token) = (Arc::clone(&world), alice.str("token"));
             async move { convert(&world, "mode=exclusive&wait=20s", &token, &[]).await }
         });
-        world.wait_for_line("/v1/locks/a", 1).await;
+        world.wait_for_queue("/v1/locks/a", 1).await;
         let token = bob.str("token");
         let stuck = convert(&world, "mode=exclusive&wait=20s", &token, &[]).await;
         stuck.is_problem(409, "upgrade-deadlock", None);

@@ -3,7 +3,7 @@
 use super::world::{World, test};
 
 #[test]
-fn whoever_looks_at_a_lock_misses_nothing_that_happens_after() {
+fn a_client_that_inspects_a_lock_misses_no_later_event() {
     test(async {
         let world = World::real().await;
         let seen = world.get("/v1/locks/a").await;
@@ -25,7 +25,7 @@ fn whoever_looks_at_a_lock_misses_nothing_that_happens_after() {
 }
 
 #[test]
-fn a_question_about_events_that_makes_no_sense_is_refused() {
+fn an_invalid_query_about_events_is_refused() {
     test(async {
         let world = World::real().await;
         for (query, field) in [

@@ -78,7 +78,7 @@ fn query_form_and_json_say_the_same() {
 }
 
 #[test]
-fn a_held_lock_is_423_and_says_who_has_it() {
+fn a_held_lock_is_423_and_names_its_holder() {
     test(async {
         let world = World::real().await;
         let grant = world.post(ALICE).await;
@@ -200,7 +200,7 @@ fn a_condition_on_another_fence_is_412() {
 }
 
 #[test]
-fn who_waits_gets_the_lock_when_it_is_released() {
+fn a_waiter_gets_the_lock_when_it_is_released() {
     test(async {
         let world = Arc::new(World::real().await);
         let grant = world.post(ALICE).await;
@@ -212,7 +212,7 @@ fn who_waits_gets_the_lock_when_it_is_released() {
                     .await
             }
         });
-        world.wait_for_line(LOCK, 1).await;
+        world.wait_for_queue(LOCK, 1).await;
         let view = world.get(LOCK).await.json();
         assert_eq!(view["waiters"][0]["holder"], "bob");
         let header = format!("lock-token: {}", grant.str("token"));
@@ -242,7 +242,7 @@ fn a_wait_that_ends_in_vain_is_423_and_never_408() {
 }
 
 #[test]
-fn who_goes_away_leaves_nothing_in_the_line() {
+fn a_client_that_disconnects_leaves_nothing_in_the_queue() {
     test(async {
         let world = Arc::new(World::real().await);
         world.post(ALICE).await;
@@ -254,15 +254,15 @@ fn who_goes_away_leaves_nothing_in_the_line() {
                     .await
             }
         });
-        world.wait_for_line(LOCK, 1).await;
+        world.wait_for_queue(LOCK, 1).await;
         bob.abort();
-        world.wait_for_line(LOCK, 0).await;
+        world.wait_for_queue(LOCK, 0).await;
         assert_eq!(world.gateway.waiting(), 0);
     });
 }
 
 #[test]
-fn a_grant_that_nobody_heard_of_is_given_back() {
+fn a_grant_that_reached_no_client_is_released() {
     test(async {
         let world = World::real().await;
         world.get("/readyz").await;
@@ -337,7 +337,7 @@ fn a_ticket_is_asked_for_again_with_its_key() {
         let got = world.ask(M::POST, &later, &key, "").await;
         assert_eq!((got.status.as_u16(), got.str("ticket")), (202, ticket));
         // The claim is in the queue although its client is not connected.
-        world.wait_for_line(LOCK, 1).await;
+        world.wait_for_queue(LOCK, 1).await;
         let header = format!("lock-token: {}", grant.str("token"));
         world.ask(M::DELETE, LOCK, &[&header], "").await;
         let got = world.ask(M::POST, BOB, &key, "").await;

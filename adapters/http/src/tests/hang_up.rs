@@ -26,7 +26,7 @@ const WAITS: &str = "POST /v1/locks/deploy/prod?ttl=none&wait=60s HTTP/1.1\r\nHo
 
 /// Hyper reads only up to the next request, and does not see that the connection ended after it.
 #[test]
-fn a_caller_that_sent_more_and_hangs_up_leaves_the_line() {
+fn a_caller_that_sent_more_and_hangs_up_leaves_the_queue() {
     test(async {
         let world = World::real().await;
         let address = serve_at_free_port(&world).await;
@@ -35,15 +35,15 @@ fn a_caller_that_sent_more_and_hangs_up_leaves_the_line() {
         for more in ["\n", pipelined, &pipelined.repeat(100)] {
             let mut stream = Stream::connect(address).await.expect("it listens");
             say(&mut stream, WAITS).await;
-            world.wait_for_line(LOCK, 1).await;
+            world.wait_for_queue(LOCK, 1).await;
             say(&mut stream, more).await;
             // The client is connected, and still waits.
             let mut heard = BytesMut::new();
             let soon = clock::timeout(Duration::from_millis(50), stream.read(&mut heard));
             assert!(soon.await.is_none(), "{heard:?}");
-            world.wait_for_line(LOCK, 1).await;
+            world.wait_for_queue(LOCK, 1).await;
             drop(stream);
-            world.wait_for_line(LOCK, 0).await;
+            world.wait_for_queue(LOCK, 0).await;
         }
     });
 }
@@ -56,7 +56,7 @@ fn what_came_behind_a_wait_is_answered_after_it() {
         let held = world.post(LOCK).await;
         let mut stream = Stream::connect(address).await.expect("it listens");
         say(&mut stream, WAITS).await;
-        world.wait_for_line(LOCK, 1).await;
+        world.wait_for_queue(LOCK, 1).await;
         let count = 200;
         for number in 0..count {
             let next = format!("GET /v1/locks/{number} HTTP/1.1\r\nHost: x\r\n\r\n");
@@ -79,10 +79,10 @@ fn a_caller_that_sends_without_end_while_it_waits_is_hung_up_on() {
         assert_eq!(world.post(LOCK).await.status, 200);
         let mut stream = Stream::connect(address).await.expect("it listens");
         say(&mut stream, WAITS).await;
-        world.wait_for_line(LOCK, 1).await;
+        world.wait_for_queue(LOCK, 1).await;
         // The server may close the connection while the client writes.
         drop(stream.write_all(&mut BytesMut::zeroed(256 << 10)).await);
-        world.wait_for_line(LOCK, 0).await;
+        world.wait_for_queue(LOCK, 0).await;
     });
 }
 

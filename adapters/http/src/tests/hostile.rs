@@ -150,7 +150,7 @@ const CASES: &[Case] = &[
     ),
     // Zones that do not exist.
     (
-        "POST /v1/zones/nobody/locks/victim",
+        "POST /v1/zones/unknown/locks/victim",
         FORM,
         "",
         404,
@@ -298,7 +298,7 @@ fn no_text_of_a_caller_becomes_a_header() {
 /// A head that arrives slowly and never ends keeps its connection no longer than an idle client
 /// does.
 #[test]
-fn who_never_ends_his_head_is_left() {
+fn a_client_that_never_ends_its_request_head_is_disconnected() {
     test(async {
         let world = World::real().await;
         let address = serve_one(&world, Duration::from_millis(50)).await;
@@ -351,7 +351,7 @@ fn a_page_of_another_site_changes_nothing() {
         assert_eq!(by("cross-site").await, (400, "Sec-Fetch-Site".into()));
         assert_eq!(by("same-site").await.0, 400);
         assert_eq!(by("same-origin").await.0, 200);
-        assert_eq!(by("none").await.0, 423, "he who types it is no page");
+        assert_eq!(by("none").await.0, 423, "a typed address is no page");
     });
 }
 

@@ -67,7 +67,7 @@ fn many_wait_on_one_connection_and_all_get_the_lock() {
         assert_eq!(first["holder"], "127.0.0.1", "{first}");
         let wait = "/v1/locks/deploy/prod?wait=60s";
         let waiting: Vec<_> = (0..30).map(|_| caller.begin(wait)).collect();
-        world.wait_for_line(LOCK, 30).await;
+        world.wait_for_queue(LOCK, 30).await;
         let release = async |grant: Value| {
             let token = grant["token"].as_str().expect("it is granted");
             let request = Request::delete(format!("http://localhost{LOCK}"));
@@ -83,15 +83,15 @@ fn many_wait_on_one_connection_and_all_get_the_lock() {
 }
 
 #[test]
-fn a_caller_that_resets_its_stream_leaves_the_line() {
+fn a_caller_that_resets_its_stream_leaves_the_queue() {
     test(async {
         let world = World::real().await;
         let caller = Caller::at(serve_at_free_port(&world).await).await;
         assert_eq!(world.post(LOCK).await.status, 200);
         let waiting = caller.begin("/v1/locks/deploy/prod?wait=60s");
-        world.wait_for_line(LOCK, 1).await;
+        world.wait_for_queue(LOCK, 1).await;
         waiting.abort();
-        world.wait_for_line(LOCK, 0).await;
+        world.wait_for_queue(LOCK, 0).await;
         assert_eq!(caller.post("/v1/locks/other").await.status(), 200);
     });
 }
@@ -104,7 +104,7 @@ fn frame(kind: u8, flags: u8, stream: u8, payload: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn a_caller_that_hangs_up_in_the_middle_of_a_frame_leaves_the_line() {
+fn a_caller_that_hangs_up_in_the_middle_of_a_frame_leaves_the_queue() {
     const PATH: &[u8] = b"/v1/locks/deploy/prod?wait=60s";
     test(async {
         let world = World::real().await;
@@ -121,9 +121,9 @@ fn a_caller_that_hangs_up_in_the_middle_of_a_frame_leaves_the_line() {
         let mut stream = Stream::connect(address).await.expect("it listens");
         let mut said = BytesMut::from(&*said.concat());
         stream.write_all(&mut said).await.expect("it is connected");
-        world.wait_for_line(LOCK, 1).await;
+        world.wait_for_queue(LOCK, 1).await;
         drop(stream);
-        world.wait_for_line(LOCK, 0).await;
+        world.wait_for_queue(LOCK, 0).await;
     });
 }
 
@@ -150,7 +150,7 @@ fn a_connection_has_so_many_requests_at_once() {
         assert_eq!(caller.post(LOCK).await.status(), 200);
         let wait = "/v1/locks/deploy/prod?wait=60s";
         let waiting: Vec<_> = (0..STREAMS_MAX).map(|_| caller.begin(wait)).collect();
-        world.wait_for_line(LOCK, STREAMS_MAX.into()).await;
+        world.wait_for_queue(LOCK, STREAMS_MAX.into()).await;
         let mut one_more = caller.begin("/v1/locks/other");
         let soon = clock::timeout(Duration::from_millis(100), &mut one_more).await;
         assert!(soon.is_none(), "it was served");
@@ -195,7 +195,7 @@ pub(super) async fn serve_one(world: &World, patience: Duration) -> SocketAddr {
 }
 
 #[test]
-fn who_says_nothing_is_closed_and_who_waits_is_not() {
+fn an_idle_connection_is_closed_and_a_waiting_one_is_not() {
     test(async {
         let world = World::real().await;
         let patience = Duration::from_millis(50);

@@ -188,7 +188,7 @@ fn the_walk_of_the_readme_goes_as_it_says() {
     let steps = walk.expect("there is one").split("$ curl ").skip(1);
     let steps: Vec<Vec<&str>> = steps.map(|step| step.lines().collect()).collect();
     let [take, wait, look, give] = steps.as_slice() else {
-        panic!("alice takes, bob waits, somebody looks, alice gives back: {steps:?}");
+        panic!("alice takes, bob waits, a client looks, alice gives back: {steps:?}");
     };
     test(async {
         let world = Arc::new(World::real().await);
@@ -198,7 +198,7 @@ fn the_walk_of_the_readme_goes_as_it_says() {
             let (world, waiting) = (Arc::clone(&world), waiting.to_owned());
             async move { run(&world, &waiting).await }
         });
-        world.wait_for_line("/v1/locks/deploy/prod", 1).await;
+        world.wait_for_queue("/v1/locks/deploy/prod", 1).await;
         let seen = run(&world, look[0]).await;
         let (before, _) = give[0].split_once("Lock-Token: ").expect("it has a token");
         let token = taken.json()["token"].clone();

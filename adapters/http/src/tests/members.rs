@@ -57,7 +57,7 @@ fn a_server_with_a_secret_joins_once_and_may_ask_twice() {
 }
 
 #[test]
-fn who_may_not_join_hears_why() {
+fn a_server_that_may_not_join_is_told_why() {
     test(async {
         let world = World::real().await;
         let got = join(&world, "secret=guessed").await;
@@ -187,10 +187,10 @@ fn a_member_whose_answer_was_lost_is_added_once() {
             .post("/v1/members?peer=127.0.0.1:7642&role=observer")
             .await;
         assert_eq!(other.json()["id"], 5);
-        let nobody = world
+        let unknown = world
             .post("/v1/members/3:replace?peer=127.0.0.1:7652")
             .await;
-        nobody.is_problem(404, "not-found", None);
+        unknown.is_problem(404, "not-found", None);
     });
 }
 

@@ -67,7 +67,7 @@ fn a_scrape_holds_what_happened() {
 }
 
 #[test]
-fn who_waits_is_answered_fast_and_waits_long() {
+fn time_in_the_queue_counts_as_wait_and_not_as_request_duration() {
     const ACQUIRED: &str = "tenure_request_duration_seconds_count{operation=\"acquire\"}";
     const WAITED: &str = "tenure_line_wait_duration_seconds_count{zone=\"default\"}";
     test(async {
@@ -78,7 +78,7 @@ fn who_waits_is_answered_fast_and_waits_long() {
             .str("token");
         let (there, waits) = (Arc::clone(&world), format!("{LOCK}?holder=bob&wait=20s"));
         let bob = spawn(async move { there.post(&waits).await });
-        world.wait_for_line(LOCK, 1).await;
+        world.wait_for_queue(LOCK, 1).await;
         // The first answer of the log was that the claim waits.
         assert!(world.measured(ACQUIRED).await == 2.0);
         assert!(world.measured(WAITED).await == 0.0);
@@ -94,7 +94,7 @@ fn who_waits_is_answered_fast_and_waits_long() {
 }
 
 #[test]
-fn who_holds_up_others_is_named_after_the_next_scrape() {
+fn a_blocking_holder_is_named_after_the_next_scrape() {
     const ALICE: &str =
         "tenure_contended_waiting{holder=\"alice\",lock=\"deploy/prod\",zone=\"default\"}";
     const HELD: &str = "tenure_hold_duration_seconds_count{zone=\"default\"}";
@@ -106,10 +106,10 @@ fn who_holds_up_others_is_named_after_the_next_scrape() {
             .str("token");
         let (there, waits) = (Arc::clone(&world), format!("{LOCK}?holder=bob&wait=20s"));
         let bob = spawn(async move { there.post(&waits).await });
-        world.wait_for_line(LOCK, 1).await;
+        world.wait_for_queue(LOCK, 1).await;
         assert!(!world.get("/metrics").await.text.contains("alice"));
         // The node updates these metrics when it has something to do.
-        world.wait_for_line(LOCK, 1).await;
+        world.wait_for_queue(LOCK, 1).await;
         assert!(world.measured(ALICE).await == 1.0);
         assert!(world.measured(HELD).await == 0.0);
 
@@ -221,7 +221,7 @@ fn a_server_says_how_it_is_in_the_numbers_of_its_metrics() {
 
 /// Many clients can request the status of the servers at the same time.
 #[test]
-fn many_who_ask_are_one_question_to_another_server() {
+fn many_status_requests_are_one_query_to_another_server() {
     test(async {
         let any = SocketAddr::from(([127, 0, 0, 1], 0));
         let other = Listener::bind(any).await.expect("a port is free");

@@ -87,7 +87,7 @@ fn a_lock_is_asked_back() {
 }
 
 #[test]
-fn an_operator_is_told_what_is_wrong_with_his_wish() {
+fn an_operator_is_told_what_is_wrong_with_a_request() {
     test(async {
         let world = World::real().await;
         let id = session(&world).await.to_hex();
@@ -119,7 +119,7 @@ fn an_operator_is_told_what_is_wrong_with_his_wish() {
 }
 
 #[test]
-fn what_is_taken_from_who_chose_a_lock_delay_is_free_later() {
+fn a_lock_taken_from_a_holder_with_a_lock_delay_is_free_later() {
     test(async {
         let world = World::real().await;
         let grant = world
@@ -164,7 +164,7 @@ async fn are_listed(world: &World, names: [&str; 2]) {
 
 /// Urgent claims come before others, and a holder that converts can come before both.
 #[test]
-fn the_line_says_who_goes_before_whom() {
+fn the_queue_shows_the_order_of_its_waiters() {
     test(async {
         let world = World::real().await;
         let held = world.post("/v1/locks/a?holder=ann").await;
@@ -194,7 +194,7 @@ fn the_line_says_who_goes_before_whom() {
         );
         let token = format!("Lock-Token: {}", held.str("token"));
         let hand = |to: &str| format!("/v1/locks/a:transfer?to={to}");
-        let to = waiters[1]["ticket"].as_str().expect("he has one");
+        let to = waiters[1]["ticket"].as_str().expect("the waiter has one");
         for (to, status, code, field) in [
             ("7", 404, "no-such-ticket", None),
             ("x", 400, "bad-value", Some("to")),
@@ -250,7 +250,7 @@ fn the_tag_of_a_lock_is_the_fence_of_its_holder() {
         let again = world.ask(Method::POST, force, &[&condition], "").await;
         again.is_problem(412, "fence-changed", None);
         let free = world.get("/v1/locks/b").await;
-        assert!(!free.headers.contains_key("etag"), "nobody has it");
+        assert!(!free.headers.contains_key("etag"), "it is free");
     });
 }
 

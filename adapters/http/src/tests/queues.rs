@@ -289,12 +289,12 @@ fn a_worker_that_hangs_up_leaves_the_item_to_the_next() {
         let mut stream = Stream::connect(address).await.expect("it listens");
         let waits = format!("POST {TAKE}?wait=60s HTTP/1.1\r\nHost: x\r\n\r\n");
         say(&mut stream, &waits).await;
-        world.wait_for_line(WORKERS, 1).await;
+        world.wait_for_queue(WORKERS, 1).await;
         let there = Arc::clone(&world);
         let next = spawn(async move { there.take("wait=60s").await });
-        world.wait_for_line(WORKERS, 2).await;
+        world.wait_for_queue(WORKERS, 2).await;
         drop(stream);
-        world.wait_for_line(WORKERS, 1).await;
+        world.wait_for_queue(WORKERS, 1).await;
         world.push("data=x").await;
         assert_eq!(data(&next.await.expect("it does not panic")), "x");
     });

@@ -77,7 +77,7 @@ fn post<'a>(path: &'a str, form: &'a [(&'a str, &'a str)]) -> Ask<'a> {
 }
 
 #[test]
-fn a_stranger_hears_how_the_server_is_and_an_operator_all() {
+fn an_anonymous_client_sees_only_the_health_and_an_operator_everything() {
     test(async {
         let world = World::real().await;
         let server = Server::start(&world).await;
@@ -263,7 +263,7 @@ async fn lasts_until(
     let mut held = begin(by, &held, |text| text.contains("fence")).await;
     let waits = format!("POST {path}?wait=60s HTTP/1.1");
     let mut waits = begin(by, &waits, |_| true).await;
-    world.wait_for_line(&path, 1).await;
+    world.wait_for_queue(&path, 1).await;
     end();
     let refused = hear(&mut waits, |text| text.contains("no configured CA")).await;
     assert!(refused.starts_with("HTTP/1.1 401 "), "{refused}");

@@ -136,7 +136,7 @@ fn the_locks_of_a_session_end_with_it() {
 }
 
 #[test]
-fn who_closes_a_session_gives_back_all_that_lives_with_it() {
+fn closing_a_session_releases_all_of_its_locks() {
     test(async {
         let world = World::real().await;
         let alice = Client::open(&world, "").await;
@@ -175,7 +175,7 @@ fn a_client_that_remembers_its_secret_finds_all_it_has() {
                 world.ask(M::POST, address, &[&header], "").await
             }
         });
-        world.wait_for_line("/v1/locks/b", 1).await;
+        world.wait_for_queue("/v1/locks/b", 1).await;
         waits.abort();
         let got = alice.on_itself(&world, M::GET, "").await;
         assert_eq!(got.header("cache-control"), "no-store");
@@ -212,7 +212,7 @@ fn a_client_that_remembers_its_secret_finds_all_it_has() {
 
 /// No other client can cancel the claim.
 #[test]
-fn a_session_leaves_a_line() {
+fn a_session_leaves_a_queue() {
     test(async {
         let world = World::real().await;
         assert_eq!(world.post(A).await.status, 200);
@@ -226,7 +226,7 @@ fn a_session_leaves_a_line() {
         got.is_problem(400, "missing", Some("seq"));
         let got = alice.ask(&world, M::DELETE, &leave("?seq=2")).await;
         assert_eq!(got.status, 200, "{}", got.text);
-        world.wait_for_line(A, 0).await;
+        world.wait_for_queue(A, 0).await;
     });
 }
 
@@ -446,7 +446,7 @@ fn slips_in_a_session_are_named() {
 }
 
 #[test]
-fn who_shows_no_session_is_asked_for_it() {
+fn a_request_without_its_session_is_asked_for_it() {
     test(async {
         let world = World::real().await;
         let alice = Client::open(&world, "identifier=alice").await;

@@ -73,7 +73,7 @@ fn sent_away(why: &str) -> String {
 }
 
 #[test]
-fn the_line_of_curl_takes_a_lock() {
+fn the_curl_command_takes_a_lock() {
     test(async {
         let world = World::real().await;
         let address = serve_at_free_port(&world).await;
@@ -147,7 +147,7 @@ fn a_lock_lives_by_its_connection() {
 
 /// The client is told while it still has the lock.
 #[test]
-fn who_is_asked_for_his_lock_is_told_to_stop_in_time() {
+fn the_holder_of_a_revoked_lock_is_told_to_stop_in_time() {
     test(async {
         let world = World::real().await;
         let address = serve_at_free_port(&world).await;
@@ -167,7 +167,7 @@ fn who_is_asked_for_his_lock_is_told_to_stop_in_time() {
 }
 
 #[test]
-fn a_caller_that_hangs_up_leaves_the_line() {
+fn a_caller_that_hangs_up_leaves_the_queue() {
     test(async {
         let world = World::real().await;
         let address = serve_at_free_port(&world).await;
@@ -175,9 +175,9 @@ fn a_caller_that_hangs_up_leaves_the_line() {
         let mut stream = Stream::connect(address).await.expect("it listens");
         let request = "POST /v1/locks/deploy/prod?wait=60s HTTP/1.1\r\nHost: x\r\n\r\n";
         say(&mut stream, request).await;
-        world.wait_for_line(LOCK, 1).await;
+        world.wait_for_queue(LOCK, 1).await;
         drop(stream);
-        world.wait_for_line(LOCK, 0).await;
+        world.wait_for_queue(LOCK, 0).await;
     });
 }
 

@@ -87,7 +87,7 @@ async fn take(world: &World, locks: &[&str]) {
 }
 
 #[test]
-fn who_comes_back_misses_nothing_and_hears_nothing_twice() {
+fn a_reconnected_listener_gets_each_event_exactly_once() {
     test(async {
         let world = World::real().await;
         // The listener got its position before there was any event.
@@ -122,7 +122,7 @@ fn a_stream_says_what_the_list_says() {
 }
 
 #[test]
-fn a_listener_hears_of_his_locks_alone() {
+fn a_listener_gets_only_the_events_of_its_locks() {
     test(async {
         let world = World::real().await;
         let put = world.ask(Method::PUT, "/v1/zones/b", &[], "").await;
@@ -152,7 +152,7 @@ fn nothing(upto: u64, is_cut: bool) -> Vec<Reply> {
 }
 
 #[test]
-fn who_missed_something_is_told_and_a_server_that_can_not_tell_ends() {
+fn a_listener_is_told_of_missed_events_and_a_failing_server_ends_the_stream() {
     test(async {
         let failed = vec![Reply::Failed(Failure::NoQuorum)];
         let world = World::scripted(vec![nothing(7, false), nothing(9, true), failed]).await;
@@ -165,7 +165,7 @@ fn who_missed_something_is_told_and_a_server_that_can_not_tell_ends() {
 }
 
 #[test]
-fn who_can_not_be_served_hears_why() {
+fn a_refused_listener_is_told_why() {
     test(async {
         let world = World::scripted(vec![vec![Reply::Failed(Failure::Busy)]]).await;
         let ask = async |address, more| world.ask(Method::GET, address, &[ACCEPT, more], "").await;
@@ -219,7 +219,7 @@ fn nothing_is_kept_for_a_slow_listener() {
 }
 
 #[test]
-fn listeners_at_the_same_place_share_a_page() {
+fn listeners_at_the_same_position_share_a_page() {
     test(async {
         let pages = [7, 7, 9, 11].map(|slot| nothing(slot, false));
         let world = World::scripted(pages.into()).await;
@@ -248,7 +248,7 @@ fn a_page_that_leads_nowhere_is_asked_for_anew() {
 }
 
 #[test]
-fn who_asked_for_all_may_hang_up() {
+fn a_listener_that_shares_its_request_may_hang_up() {
     test(async {
         let world = World::real().await;
         let first = Source::open(&world, "/v1/events", None).await;

@@ -51,7 +51,7 @@ fn a_request_keeps_the_name_of_its_trace_and_gets_one_if_it_has_none() {
 }
 
 #[test]
-fn who_hears_of_a_failure_learns_what_the_log_calls_his_request() {
+fn a_failed_request_is_answered_with_its_id_in_the_log() {
     test(async {
         let failed = |failure| vec![Reply::Failed(failure)];
         let world =

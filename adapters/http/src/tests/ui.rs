@@ -78,7 +78,7 @@ fn licences_go_where_the_programs_go() {
 }
 
 #[test]
-fn who_types_only_the_address_sees_the_dashboard() {
+fn a_browser_at_the_bare_address_sees_the_dashboard() {
     test(async {
         let world = World::real().await;
         for address in ["/", "/ui/"] {

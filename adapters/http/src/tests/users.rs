@@ -174,8 +174,8 @@ fn an_api_key_is_told_once_and_kept_as_a_hash() {
         assert_eq!(soon().await, [true]);
         world.post("/v1/users/ci:key").await;
         assert_eq!(soon().await, [false, false]);
-        let nobody = world.post("/v1/users/bob:key").await;
-        nobody.is_problem(404, "not-found", None);
+        let unknown = world.post("/v1/users/bob:key").await;
+        unknown.is_problem(404, "not-found", None);
     });
 }
 
@@ -274,12 +274,12 @@ fn allowed(operation: &str) -> [bool; 4] {
         | "removeUser" | "giveKey" | "allowUser" | "disallowUser" => [false, false, false, true],
         // Only a client with the cluster's secret may let a server in.
         "addMember" | "replaceMember" | "approveMember" | "inviteMember" => [false; 4],
-        other => panic!("who may do {other}? Say it here"),
+        other => panic!("add the right that {other} needs here"),
     }
 }
 
 #[test]
-fn every_operation_is_done_for_those_who_have_the_right_and_for_no_others() {
+fn every_operation_is_allowed_exactly_to_users_with_the_right() {
     test(async {
         let world = World::real().await;
         let users = [
@@ -312,8 +312,8 @@ fn every_operation_is_done_for_those_who_have_the_right_and_for_no_others() {
                 let mut headers: Vec<&str> = headers.iter().map(String::as_str).collect();
                 headers.extend([user, "content-type: application/json"]);
                 let address = format!("{address}?explain=true");
-                let is_question = method == Method::GET;
-                let address = match is_question {
+                let is_query = method == Method::GET;
+                let address = match is_query {
                     true => address.trim_end_matches("?explain=true"),
                     false => &address,
                 };

@@ -36,7 +36,7 @@ fn what_programs_write_by_default_is_understood() {
 }
 
 #[test]
-fn who_gets_a_lock_hears_what_may_have_been_meant_otherwise() {
+fn a_grant_warns_of_parameters_that_may_be_mistakes() {
     test(async {
         let world = World::real().await;
         let warned = async |address: &str| {
@@ -92,7 +92,7 @@ fn who_gets_a_lock_hears_what_may_have_been_meant_otherwise() {
 }
 
 #[test]
-fn an_address_that_nobody_could_dial_does_not_get_into_the_configuration() {
+fn an_undialable_address_does_not_get_into_the_configuration() {
     test(async {
         let world = World::real().await;
         for wrong in [

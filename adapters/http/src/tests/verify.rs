@@ -52,7 +52,7 @@ fn a_store_learns_whether_a_grant_holds() {
 }
 
 #[test]
-fn a_store_is_told_what_is_wrong_with_its_question() {
+fn a_store_is_told_what_is_wrong_with_its_query() {
     test(async {
         let world = World::real().await;
         let grant = world.post("/v1/locks/files/7?holder=ann").await;

@@ -319,7 +319,7 @@ impl World {
     }
 
     /// Waits until the queue of a lock has this length.
-    pub(super) async fn wait_for_line(&self, address: &str, waiting: u64) {
+    pub(super) async fn wait_for_queue(&self, address: &str, waiting: u64) {
         let limit = Duration::from_secs(20);
         let seen = clock::timeout(limit, async {
             while self.get(address).await.json()["waiting"] != waiting {

@@ -107,7 +107,7 @@ fn a_certificate_of_another_cluster_proves_nothing() {
         let root = OwnCertificate::root(&theirs).ok();
         let dialer = Dialer::with(Connector::new(ours.id(), root.as_ref()), OnLoopback::Tls);
         let (taken, _) = meet(listen(&ours, Port::Clients).await, dialer).await;
-        let user = taken.expect("it may say who it is later").caller().user();
+        let user = taken.expect("it may authenticate later").caller().user();
         assert!(matches!(user, User::Refused(_)), "{user:?}");
         let server = OwnCertificate::server(&theirs, Vec::new()).ok();
         let dialer = Dialer::with(Connector::new(ours.id(), server.as_ref()), OnLoopback::Tls);
@@ -152,7 +152,7 @@ fn an_operator_is_no_server() {
 }
 
 #[test]
-fn who_speaks_no_tls_is_told_so() {
+fn a_peer_that_speaks_no_tls_is_told_so() {
     block_on(async {
         let ours = authority(1);
         let (_, dialed) = meet(listen(&ours, Port::Http).await, Dialer::PLAIN).await;

@@ -50,7 +50,7 @@ fn a_list_of_one_founds_a_cluster_only_when_it_is_told_to() {
 }
 
 #[test]
-fn a_server_for_trying_out_needs_no_word() {
+fn a_development_server_needs_no_bootstrap_flag() {
     let folder = tempfile::tempdir().expect("there is room");
     let settings = Settings::dev(&folder.path().join("data"), 7600);
     for _ in 0..2 {

@@ -222,7 +222,7 @@ token_file = "join.token"
 "#;
 
 #[test]
-fn a_newcomer_says_where_it_is_and_whom_it_asks() {
+fn a_joining_server_names_its_addresses_and_the_members_to_ask() {
     let parse = |text: &str| Settings::parse(text, Path::new("/etc/t.toml")).expect("it is right");
     let settings = parse(NEWCOMER);
     let join = Join {
@@ -250,7 +250,7 @@ fn a_newcomer_says_where_it_is_and_whom_it_asks() {
 }
 
 #[test]
-fn a_newcomer_that_says_too_little_or_too_much_is_told_what() {
+fn a_joining_server_is_told_which_settings_are_missing_or_too_many() {
     let cases = [
         (
             "token_key = \"token.key\"",

@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn only_who_may_be_a_member_is_dialed() {
+    fn only_a_possible_member_is_dialed() {
         let mut contacts = Contacts::default();
         for node in [2, 4, 9] {
             contacts.add(NodeId::new(node), format!("hint-{node}"));

@@ -97,7 +97,7 @@ fn agrees(question: &BootstrapMessage) -> Body {
 /// The founding must survive a foreign server at a member's address, and a file that is corrected
 /// later.
 #[test]
-fn who_is_refused_by_a_stranger_says_so_and_asks_again() {
+fn a_server_refused_by_a_foreign_one_says_so_and_retries() {
     test(async {
         let (mut seeker, other) = seeker().await;
         let (expected, found) = (7, 1);
@@ -148,7 +148,7 @@ async fn refuse_until(seeker: &mut Seeker, words: &str, other: &Listener, refusa
 }
 
 #[test]
-fn who_is_refused_by_the_cluster_itself_ends() {
+fn a_server_refused_by_its_own_cluster_exits() {
     test(async {
         let (node, found) = (ONE, Incarnation::new(10));
         let expected = Incarnation::new(11);

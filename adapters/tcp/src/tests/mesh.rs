@@ -291,7 +291,7 @@ fn garbage_and_a_declared_length_of_4_gib_close_the_connection() {
 }
 
 #[test]
-fn a_stranger_hears_why_he_is_refused() {
+fn a_foreign_server_is_told_why_it_is_refused() {
     test(async {
         let (servers, addresses) = three().await;
         servers[0].wait_for("2 up", 1).await;
@@ -312,7 +312,7 @@ fn a_stranger_hears_why_he_is_refused() {
 /// A server that refuses another one is not refused by it. So a foreign connection must not count
 /// as a second wrong member.
 #[test]
-fn a_stranger_and_one_wrong_member_do_not_stop_a_server() {
+fn a_foreign_server_and_one_wrong_member_do_not_stop_a_server() {
     test(async {
         let (mut listeners, mut addresses) = (Vec::new(), Vec::new());
         for _ in 0..3 {
@@ -366,7 +366,7 @@ fn observer(node: u64, address: &str) -> Change {
 }
 
 #[test]
-fn a_newcomer_is_let_in_when_the_others_know_it_and_out_when_it_is_removed() {
+fn a_joining_server_is_admitted_once_known_and_refused_once_removed() {
     test(async {
         let (listener_1, address_1) = listen().await;
         let (listener_2, address_2) = listen().await;

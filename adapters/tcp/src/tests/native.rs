@@ -283,7 +283,7 @@ async fn connect(server: &Server, ours: &Authorities, owner: Option<&Authorities
 
 /// A client loses its place soon unless it authenticates, whatever it sends.
 #[test]
-fn a_client_that_does_not_prove_who_it_is_loses_its_place() {
+fn a_client_that_does_not_authenticate_loses_its_connection_slot() {
     test(async {
         let (ours, company) = (authority(1), authority(2));
         let (server, _given) = secure(&ours, &company, Duration::from_millis(100)).await;

@@ -32,7 +32,7 @@ fn holder() -> World {
 }
 
 #[test]
-fn who_is_answered_believes_on() {
+fn a_holder_keeps_its_lock_while_the_server_answers() {
     let mut world = holder();
     for _ in 0..15 {
         world.pass(200);
@@ -50,7 +50,7 @@ fn who_is_answered_believes_on() {
 }
 
 #[test]
-fn who_is_not_answered_has_lost_it_before_others_get_it() {
+fn an_unanswered_holder_loses_its_lock_before_others_get_it() {
     let mut world = holder();
     world.is_deaf = true;
     world.pass(GRACE_MS - 3);

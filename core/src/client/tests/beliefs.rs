@@ -253,7 +253,7 @@ fn a_grant_whose_answer_comes_after_it_was_taken_is_never_handed_out() {
 }
 
 #[test]
-fn who_takes_a_grant_names_the_request_so_that_a_retry_is_one() {
+fn a_client_that_takes_a_grant_names_the_request_so_that_a_retry_is_recognized() {
     let mut world = World::plain();
     let force = Force {
         key: path(),
@@ -366,7 +366,7 @@ fn a_session_that_is_gone_takes_everything_with_it() {
 }
 
 #[test]
-fn who_has_no_session_since_an_operator_ended_it_is_told_so() {
+fn a_client_is_told_that_an_operator_ended_its_session() {
     let mut world = World::session();
     world.want(acquire(Life::Session, 0));
     world.answer(&granted_in_session(Life::Session));

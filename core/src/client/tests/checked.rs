@@ -119,7 +119,7 @@ fn a_session_is_kept_alive_at_once() {
 
 /// The caller of a question has left, so the client may end.
 #[test]
-fn a_question_that_is_dropped_is_over() {
+fn a_dropped_query_is_over() {
     let mut world = World::plain();
     let call = world.want(Want::Ask(Ask::Servers));
     assert_eq!(world.client.calls.len(), 1);

@@ -164,7 +164,7 @@ fn pass_kept_alive(world: &mut World, seconds: u64) {
 /// The grant may have been converted, and the new one taken by an operator. No keep-alive would
 /// report that.
 #[test]
-fn a_conversion_that_nobody_answers_loses_the_lock() {
+fn an_unanswered_conversion_loses_the_lock() {
     let mut world = holder_in_session(Life::Session);
     let call = world.want(Want::Convert {
         fence: FENCE,
@@ -221,7 +221,7 @@ fn a_conversion_that_was_never_sent_changes_nothing() {
 }
 
 #[test]
-fn who_gave_up_a_conversion_that_was_made_has_lost_the_lock() {
+fn a_client_that_abandoned_a_completed_conversion_has_lost_the_lock() {
     let mut world = holder();
     let call = world.want(wanted(Mode::Exclusive));
     world.step(Input::Abandon { call });
@@ -282,7 +282,7 @@ fn what_is_converted_by_its_proof_is_not_believed_in() {
 
 /// No caller would get its token.
 #[test]
-fn what_nobody_waits_for_any_more_is_given_back() {
+fn a_conversion_whose_caller_left_is_released() {
     let mut world = World::plain();
     let parts = Parts::one(path(), Mode::Exclusive);
     let call = world.want(Want::Ask(Ask::Convert(proof(None).convert(parts, 60_000))));

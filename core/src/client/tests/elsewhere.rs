@@ -22,7 +22,7 @@ fn a_server_without_a_quorum_is_left_at_once() {
 /// Its only address may belong to a load balancer, with one server behind it that is cut off and
 /// others that are not.
 #[test]
-fn one_address_is_dialed_again_when_who_answers_there_has_no_quorum() {
+fn the_only_address_is_dialed_again_when_its_server_has_no_quorum() {
     let mut world = World::new(1, None);
     let call = world.want(acquire(LEASE, 0));
     world.answer(&Reply::Failed(Failure::NoQuorum));
@@ -91,7 +91,7 @@ fn no_server_gets_all_of_the_patience() {
 }
 
 #[test]
-fn many_questions_without_a_quorum_are_no_storm() {
+fn many_queries_without_a_quorum_are_no_storm() {
     let mut world = World::plain();
     for _ in 0..100 {
         world.want(Want::Ask(Ask::Read(Query::Inspect { key: path() })));

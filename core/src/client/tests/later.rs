@@ -86,7 +86,7 @@ fn an_event_of_a_new_kind_is_stepped_over() {
 }
 
 #[test]
-fn a_question_whose_answer_is_not_understood_fails_alone() {
+fn a_query_whose_answer_is_not_understood_fails_alone() {
     let mut world = holder();
     let call = world.want(Want::Ask(Ask::Read(Query::Inspect { key: path() })));
     let view = LockView {

@@ -98,7 +98,7 @@ fn all_at_once_ends_the_belief() {
 }
 
 #[test]
-fn who_gave_up_leaves_once() {
+fn an_abandoned_reentry_is_released_once() {
     let mut world = World::session();
     world.want(wanted());
     world.answer(&entered(1));
@@ -113,7 +113,7 @@ fn who_gave_up_leaves_once() {
 
 /// The converted grant is entered before the client knows of the conversion.
 #[test]
-fn what_a_grant_became_counts_who_entered_it() {
+fn a_converted_grant_counts_its_reentries() {
     const NEW: Fence = Fence::new(18);
     let became = |entered| {
         let grant = Grant {

@@ -158,7 +158,7 @@ fn one_that_lives_by_its_connection_is_believed_in_for_its_grace() {
 /// Otherwise a grant could get two guards while its answer is on the way, and a released grant
 /// could come back.
 #[test]
-fn who_opened_the_session_learns_nothing_by_the_question() {
+fn the_client_that_opened_a_session_adopts_nothing_from_its_contents() {
     let mut world = World::session();
     world.want(question());
     world.answer(&had(None));

@@ -49,7 +49,7 @@ fn a_silent_server_is_pinged_and_given_up() {
 }
 
 #[test]
-fn a_server_that_has_the_claim_in_line_and_answers_pings_is_kept() {
+fn a_server_that_has_queued_the_claim_and_answers_pings_is_kept() {
     let mut world = World::plain();
     world.want(acquire(LEASE, 20_000));
     let number = world.asked.remove(0).number;
@@ -157,7 +157,7 @@ fn a_refusal_of_the_log_is_the_answer() {
 }
 
 #[test]
-fn a_call_that_nobody_answers_ends_and_says_whether_it_was_sent() {
+fn an_unanswered_call_ends_and_says_whether_it_was_sent() {
     let mut world = World::plain();
     let sent = world.want(acquire(LEASE, 0));
     world.unreachable = true;
@@ -170,7 +170,7 @@ fn a_call_that_nobody_answers_ends_and_says_whether_it_was_sent() {
 }
 
 #[test]
-fn a_question_that_nobody_answers_changed_nothing() {
+fn an_unanswered_query_changed_nothing() {
     let mut world = World::plain();
     let asked = world.want(Want::Ask(Ask::Servers));
     world.pass(30_000);
@@ -203,7 +203,7 @@ fn what_is_granted_after_its_user_left_is_given_back() {
 }
 
 #[test]
-fn a_claim_whose_user_left_leaves_its_line() {
+fn a_claim_whose_user_left_leaves_its_queue() {
     let mut world = World::plain();
     let (ticket, queued) = (TICKET, queued());
     let call = world.want(acquire(LEASE, 60_000));
@@ -309,7 +309,11 @@ fn a_wait_counts_only_once_a_server_has_the_claim() {
     assert_eq!(failed(&world, call), None);
     world.pass(200);
     let no = Failed::TimedOut { sent: false };
-    assert_eq!(failed(&world, call), Some(&no), "nobody to wait in line at");
+    assert_eq!(
+        failed(&world, call),
+        Some(&no),
+        "there is no server to wait at"
+    );
     world.unreachable = false;
     world.pass(3_000);
     let call = world.want(acquire(LEASE, 3_600_000));

@@ -45,7 +45,7 @@ fn a_release_comes_to_a_server_though_its_user_left_before_there_was_one() {
 }
 
 #[test]
-fn a_release_goes_on_after_its_user_was_told_that_nobody_answered() {
+fn a_release_continues_after_its_caller_got_a_timeout() {
     let mut world = holder();
     servers_are_away(&mut world);
     let call = world.want(Want::Release { fence: FENCE });
@@ -155,7 +155,7 @@ fn after_an_outage_a_claim_that_was_given_up_is_settled_before_the_next_one() {
         let Ask::Acquire(settled) = &claims[0].request.ask else {
             panic!("a claim")
         };
-        assert_eq!(settled.wait_ms, 0, "nobody is to stand in line for it");
+        assert_eq!(settled.wait_ms, 0, "the retry must not be queued");
         let number = claims[0].number;
         world.reply(number, &granted_in_session(life));
         world.asked.remove(0); // the claim itself

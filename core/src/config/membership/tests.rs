@@ -56,7 +56,7 @@ fn voters(shared: &Shared) -> Vec<u64> {
 }
 
 #[test]
-fn a_newcomer_learns_before_it_counts() {
+fn a_joining_server_learns_before_it_counts() {
     let shared = changed(&cluster(1), &add(2, Role::Voter)).unwrap();
     assert_eq!(voters(&shared), [1]);
     assert_eq!(turned(&shared, &[]), None, "no newcomer is ready");
@@ -83,7 +83,7 @@ fn drain(number: u64) -> Change {
 
 /// Otherwise a change would leave only drained voters, until the new member votes.
 #[test]
-fn who_leaves_waits_for_a_newcomer_if_all_the_others_drain() {
+fn a_leaving_member_waits_for_a_joining_one_if_all_the_others_drain() {
     let drained = changed(&cluster(2), &drain(1)).unwrap();
     let leave = Change::Remove { node: node(2) };
     let to_vote_only = Change::Role {
@@ -135,7 +135,7 @@ fn a_replaced_member_votes_until_the_new_one_does() {
 }
 
 #[test]
-fn a_newcomer_that_never_came_is_replaced_too() {
+fn a_joining_server_that_never_came_is_replaced_too() {
     let first = Change::Replace {
         old: node(3),
         new: member(4, Role::Voter),

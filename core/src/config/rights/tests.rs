@@ -151,7 +151,7 @@ fn the_clusters_own_need_no_rules() {
 }
 
 #[test]
-fn who_asks_is_known_by_what_was_proved() {
+fn a_caller_is_identified_by_its_credentials() {
     let shared = changed(&genesis(), &key("ci", "k1", false));
     let until = shared.rights().keys()[0].until;
     let before = ClusterTime::from_nanos(until.as_nanos() - 1);

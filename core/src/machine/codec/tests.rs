@@ -423,7 +423,7 @@ fn what_is_no_claim_is_an_error() {
 }
 
 #[test]
-fn a_wrong_body_still_tells_whom_to_answer() {
+fn a_command_with_a_wrong_body_still_names_its_sender() {
     assert_eq!(
         decode(&with(99, &[])),
         Err(CodecError::Number { number: 99 })

@@ -323,7 +323,7 @@ fn a_prefix_of_paths_is_a_prefix_of_bytes() {
     assert!(!key.as_bytes().starts_with(&path_prefix("deploy/x")));
 }
 
-/// Who has each pair meets whoever has one of them: that is the same as to have every set that has one.
+/// A claim for each of the pairs conflicts with every claim that has one of them.
 #[test]
 fn each_pair_is_a_lock_of_its_own() {
     let pairs = [

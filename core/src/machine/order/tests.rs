@@ -77,7 +77,7 @@ fn depth(entries: &Table<QueueEntry>, at: Option<Ref<QueueEntry>>) -> u32 {
 }
 
 #[test]
-fn a_long_line_stays_flat() {
+fn a_long_queue_stays_flat() {
     let (mut entries, mut root) = (Table::default(), None);
     for number in 0..100_000 {
         let new = entries.insert(place(number));

@@ -93,7 +93,7 @@ fn names_may_be_words_and_may_be_quoted() {
 }
 
 #[test]
-fn what_is_no_selector_is_told_with_its_place() {
+fn an_invalid_selector_is_reported_with_its_position() {
     for (text, expected) in [
         ("", "at byte 0: expected a name"),
         ("a", "at byte 1: expected = != < <= > >= or :"),

@@ -47,7 +47,7 @@ fn nothing_free_is_a_refusal_that_names_the_holders() {
 
 /// The claim waits in both queues, and leaves the other one when it gets a lock.
 #[test]
-fn who_waits_for_any_gets_the_first_that_is_free() {
+fn a_claim_for_any_lock_gets_the_first_that_is_free() {
     let mut world = World::new();
     let session = world.session(60_000, "");
     let fence = world.granted(Client::None, lease("a")).fence;
@@ -89,7 +89,7 @@ fn one_lock_is_offered_and_the_others_go_on() {
 }
 
 #[test]
-fn the_shortest_line_says_where_it_stands() {
+fn the_shortest_queue_gives_the_position() {
     let mut world = World::new();
     for name in ["a", "b"] {
         world.granted(Client::None, lease(name));
@@ -102,7 +102,7 @@ fn the_shortest_line_says_where_it_stands() {
 }
 
 #[test]
-fn who_is_handed_one_of_them_has_that_one() {
+fn a_claim_for_any_lock_gets_the_one_that_is_transferred_to_it() {
     let mut world = World::new();
     world.granted(Client::None, lease("a"));
     let fence = world.granted(Client::None, lease("b")).fence;
@@ -120,7 +120,7 @@ fn who_is_handed_one_of_them_has_that_one() {
 
 /// A claim for any of several locks waits for no particular holder, so it causes no deadlock.
 #[test]
-fn it_closes_no_circle() {
+fn a_claim_for_any_lock_closes_no_cycle() {
     let mut world = World::new();
     let one = world.session_of(60_000, "", false);
     let two = world.session_of(60_000, "", false);

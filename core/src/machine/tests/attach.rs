@@ -100,7 +100,7 @@ fn a_keep_alive_from_before_the_end_of_its_connection_does_not_count() {
 
 /// A server that dies reports nothing. Then the ttl counts, as for any session.
 #[test]
-fn without_a_word_it_lives_for_its_ttl() {
+fn without_a_report_a_session_lives_for_its_ttl() {
     let (mut world, _) = connected();
     world.pass(TTL_MS - 1);
     assert!(is_held(&world));
@@ -109,7 +109,7 @@ fn without_a_word_it_lives_for_its_ttl() {
 }
 
 #[test]
-fn only_servers_say_who_is_connected() {
+fn only_servers_report_connections() {
     let (mut world, session) = connected();
     let said = world.ask(key(1), Operation::Detach { session });
     assert!(matches!(said, Answer::Refused(Refusal::Invalid { .. })));

@@ -87,7 +87,7 @@ fn a_claim_with_a_key_keeps_its_position_for_a_while_and_no_lock_waits_for_it() 
 }
 
 #[test]
-fn a_late_word_that_a_caller_left_does_not_end_a_later_request() {
+fn a_late_report_that_a_caller_left_does_not_end_a_later_request() {
     let (mut world, _) = held();
     let ticket = world.waits(key(1));
     let earlier = world.seq;
@@ -191,7 +191,7 @@ fn a_client_that_was_told_to_come_back_keeps_its_claim_until_its_wait_ends() {
 /// Two clients of the same claim left. The log first gets the report of the one that does not come
 /// back.
 #[test]
-fn a_late_word_that_a_client_comes_back_keeps_its_claim_until_its_wait_ends() {
+fn a_late_report_that_a_client_comes_back_keeps_its_claim_until_its_wait_ends() {
     let (mut world, alice) = held();
     let ticket = world.waits(key(1));
     assert_eq!(world.left(ticket, false), [Event::PassedOver { ticket }]);
@@ -368,7 +368,7 @@ fn a_request_that_comes_as_the_offer_runs_out_keeps_its_claim() {
 /// The session waits behind other claims. When one of them returns to its position, the session
 /// must not come to wait for itself.
 #[test]
-fn a_claim_that_comes_back_closes_no_circle() {
+fn a_claim_that_comes_back_closes_no_cycle() {
     let mut world = World::new();
     let free = world
         .granted(Client::None, acquire("b", Exclusive, Life::Static, 0))

@@ -29,14 +29,14 @@ fn value(world: &World, name: &str) -> Option<(Bytes, Fence)> {
 }
 
 #[test]
-fn what_is_written_stays_whoever_has_the_lock() {
+fn metadata_stays_when_the_holder_changes() {
     let mut world = World::new();
     let fence = world.granted(Client::None, lease("a")).fence;
-    let in_his_name = Write {
+    let with_token = Write {
         fence: Some(fence),
         ..write("a", b"10 %")
     };
-    written(&mut world, in_his_name.clone());
+    written(&mut world, with_token.clone());
     world.ask(Client::None, release("a", fence));
     let expected = Some((Bytes::from_static(b"10 %"), fence));
     assert_eq!(value(&world, "a"), expected);
@@ -46,14 +46,14 @@ fn what_is_written_stays_whoever_has_the_lock() {
         "the lock has no holder and no waiter"
     );
     // A former holder can no longer write. The present one can.
-    let refused = world.ask(Client::None, Operation::Write(in_his_name));
+    let refused = world.ask(Client::None, Operation::Write(with_token));
     assert_eq!(refused, Answer::Refused(Refusal::NotHeld));
     let next = world.granted(Client::None, lease("a")).fence;
-    let his = Write {
+    let second = Write {
         fence: Some(next),
         ..write("a", b"20 %")
     };
-    written(&mut world, his);
+    written(&mut world, second);
     assert_eq!(
         value(&world, "a"),
         Some((Bytes::from_static(b"20 %"), next))
@@ -121,7 +121,7 @@ fn a_zone_has_room_for_so_much() {
 }
 
 #[test]
-fn taints_keep_out_who_does_not_tolerate_them() {
+fn taints_exclude_claims_that_do_not_tolerate_them() {
     let mut world = World::new();
     let fence = world.granted(Client::None, lease("a")).fence;
     let (waits, _) = world.queued(key(1), acquire("a", Exclusive, LEASE, 60_000));

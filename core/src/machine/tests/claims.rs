@@ -71,7 +71,7 @@ fn half_of_a_claim_is_not_taken() {
 }
 
 #[test]
-fn a_claim_that_waits_blocks_each_of_its_lines() {
+fn a_claim_that_waits_blocks_each_of_its_queues() {
     let mut world = World::new();
     let session = world.session(100_000, "");
     let b = world.granted(Client::None, lease("b")).fence;
@@ -99,7 +99,7 @@ fn a_claim_that_waits_blocks_each_of_its_lines() {
 
 /// A claim that leaves two queues lets the claims behind it continue in both.
 #[test]
-fn a_claim_that_leaves_wakes_all_of_its_lines() {
+fn a_claim_that_leaves_wakes_all_of_its_queues() {
     let mut world = World::new();
     let session = world.session(100_000, "");
     world.granted(Client::None, acquire("b", Shared, LEASE, 0));
@@ -120,7 +120,7 @@ fn a_claim_that_leaves_wakes_all_of_its_lines() {
 
 /// Each granted claim lets the next one continue in another queue.
 #[test]
-fn what_a_claim_gets_lets_those_behind_it_in_its_other_lines_go_on() {
+fn a_granted_claim_unblocks_those_behind_it_in_its_other_queues() {
     let mut world = World::new();
     let session = world.session(100_000, "");
     let a = world.granted(Client::None, lease("a")).fence;
@@ -180,7 +180,7 @@ fn a_claim_is_lost_as_a_whole() {
 /// Claims for the same keys never wait for each other in a circle, in whatever order they name
 /// them.
 #[test]
-fn claims_never_wait_in_a_circle() {
+fn claims_never_wait_in_a_cycle() {
     let mut world = World::new();
     let session = world.session(100_000, "");
     let mut seq = 0;

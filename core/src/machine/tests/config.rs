@@ -54,7 +54,7 @@ pub(super) fn configured(world: &mut World, change: Change) -> ConfigVersion {
 }
 
 #[test]
-fn a_change_is_named_by_its_slot_and_says_who_made_it() {
+fn a_change_is_named_by_its_slot_and_names_its_author() {
     let mut world = world();
     let mark = configured(&mut world, policy(2));
     assert_eq!(mark, world.machine.shared().mark());
@@ -67,7 +67,7 @@ fn a_change_is_named_by_its_slot_and_says_who_made_it() {
 }
 
 #[test]
-fn who_looked_before_another_change_is_refused_with_what_is() {
+fn a_change_based_on_an_old_version_is_refused_with_the_current_one() {
     let mut world = world();
     let seen = world.machine.shared().mark();
     let now = configured(&mut world, policy(2));
@@ -245,7 +245,7 @@ fn closed(world: &mut World, access: Access) {
 }
 
 #[test]
-fn a_zone_that_drains_begins_nothing_new_and_serves_who_waits() {
+fn a_draining_zone_begins_nothing_new_and_serves_its_waiters() {
     let mut world = world();
     let session = world.session(60_000, "");
     let claim = reentrant(acquire("a", Exclusive, Life::Session, 0));
@@ -274,7 +274,7 @@ fn a_zone_that_drains_begins_nothing_new_and_serves_who_waits() {
 }
 
 #[test]
-fn a_frozen_zone_gives_nothing_to_anybody() {
+fn a_frozen_zone_grants_nothing() {
     let mut world = world();
     let fence = world
         .granted(Client::None, acquire("a", Shared, LEASE, 0))
@@ -298,9 +298,9 @@ fn two_configurations_have_two_digests() {
     configured(&mut one, policy(1));
     configured(&mut other, policy(2));
     assert_ne!(one.machine.digest(), other.machine.digest());
-    let nobody = Machine::new();
-    let somebody = Machine::new().in_cluster(genesis());
-    assert_ne!(nobody.state_hash(), somebody.state_hash());
+    let without_cluster = Machine::new();
+    let in_cluster = Machine::new().in_cluster(genesis());
+    assert_ne!(without_cluster.state_hash(), in_cluster.state_hash());
 }
 
 #[test]

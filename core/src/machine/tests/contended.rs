@@ -4,7 +4,7 @@ use super::*;
 use alloc::format;
 
 #[test]
-fn the_locks_that_most_wait_for_come_first_with_who_has_them() {
+fn the_most_contended_locks_come_first_with_their_holders() {
     let mut world = World::new();
     for (lock, waiting) in [("a", 1), ("b", 0), ("c", 3), ("d", 2)] {
         let holder = Operation::Acquire(Acquire {
@@ -27,7 +27,7 @@ fn the_locks_that_most_wait_for_come_first_with_who_has_them() {
 }
 
 #[test]
-fn during_a_lock_delay_the_one_who_lost_the_lock_holds_it_up() {
+fn during_a_lock_delay_the_former_holder_is_the_blocker() {
     let mut world = World::new();
     let holder = delayed(30_000, acquire("a", Exclusive, Life::Static, 0));
     let fence = world.granted(Client::None, holder).fence;

@@ -68,7 +68,7 @@ fn less_is_had_at_once_under_the_same_fence() {
 }
 
 #[test]
-fn who_fits_after_less_is_served() {
+fn a_waiter_that_fits_after_a_downgrade_is_served() {
     let mut world = World::new();
     let fence = granted(&mut world, Exclusive);
     let (ticket, _) = world.queued(Client::None, wait("a", Shared));
@@ -108,7 +108,7 @@ fn more_is_a_new_grant_for_what_is_left_of_its_life() {
 }
 
 #[test]
-fn more_is_had_past_those_who_hold_nothing() {
+fn an_upgrade_goes_before_waiters_that_hold_nothing() {
     let mut world = World::new();
     let first = granted(&mut world, Shared);
     let second = granted(&mut world, Shared);
@@ -163,7 +163,7 @@ fn a_session_converts_without_being_asked() {
 }
 
 #[test]
-fn who_converts_later_waits_behind() {
+fn a_later_conversion_waits_behind_an_earlier_one() {
     let mut world = World::new();
     let other = granted(&mut world, ConcurrentWrite);
     let [first, second] = [Null, Null].map(|mode| granted(&mut world, mode));
@@ -183,7 +183,7 @@ fn who_converts_later_waits_behind() {
 }
 
 #[test]
-fn two_who_wait_for_each_other_are_told() {
+fn conversions_that_would_wait_for_each_other_are_reported_as_a_deadlock() {
     let mut world = World::new();
     let first = granted(&mut world, Shared);
     let second = granted(&mut world, Shared);
@@ -199,7 +199,7 @@ fn two_who_wait_for_each_other_are_told() {
 }
 
 #[test]
-fn one_who_does_not_keep_the_other_out_may_wait_behind_him() {
+fn a_conversion_may_wait_behind_one_that_it_does_not_block() {
     let mut world = World::new();
     let other = granted(&mut world, ConcurrentWrite);
     let first = granted(&mut world, Null);
@@ -250,7 +250,7 @@ fn permits_that_are_kept_are_never_had() {
 }
 
 #[test]
-fn who_comes_to_be_first_and_waits_for_one_behind_is_told() {
+fn a_conversion_that_becomes_first_and_waits_for_one_behind_it_is_refused() {
     let mut world = World::new();
     let other = granted(&mut world, permits(5, 10));
     let [first, second, third] = [1, 2, 2].map(|n| granted(&mut world, permits(n, 10)));

@@ -27,7 +27,7 @@ impl Clients {
     }
 
     /// Queues a claim without a session for all of these locks, or for any of them.
-    fn stranger(&mut self, id: u128, names: &[&str], any: Option<u8>) {
+    fn queue_without_session(&mut self, id: u128, names: &[&str], any: Option<u8>) {
         let part = |name: &&str| Part {
             key: path(name),
             mode: Exclusive,
@@ -74,7 +74,7 @@ impl Clients {
 
     /// The members of the deadlock that a claim would cause. A star marks a waiting claim. The
     /// others are sessions.
-    fn circle(&mut self, client: usize, name: &str) -> Vec<String> {
+    fn cycle(&mut self, client: usize, name: &str) -> Vec<String> {
         told(&self.claim(client, &[(name, Exclusive)], false))
     }
 }
@@ -95,57 +95,57 @@ fn told(answer: &Answer) -> Vec<String> {
 }
 
 #[test]
-fn who_would_wait_for_itself_is_refused_and_told_of_the_circle() {
+fn a_session_that_would_wait_for_itself_is_refused_and_told_the_cycle() {
     let mut clients = Clients::new(3);
     clients.take(0, "a");
     clients.take(1, "b");
     clients.take(2, "c");
     clients.wait(0, "b");
     clients.wait(1, "c");
-    assert_eq!(clients.circle(2, "a"), ["client-0", "client-1", "client-2"]);
+    assert_eq!(clients.cycle(2, "a"), ["client-0", "client-1", "client-2"]);
 }
 
 #[test]
 fn a_session_that_waits_for_what_it_holds_waits_for_itself() {
     let mut clients = Clients::new(1);
     clients.take(0, "a");
-    assert_eq!(clients.circle(0, "a"), ["client-0"]);
+    assert_eq!(clients.cycle(0, "a"), ["client-0"]);
 }
 
 /// The first client holds A. The second one waits for A and B, and is before the first in the queue
 /// of B.
 #[test]
-fn who_stands_before_it_in_a_line_counts() {
+fn earlier_claims_in_a_queue_count_for_a_deadlock() {
     let mut clients = Clients::new(2);
     clients.take(0, "a");
     let both = clients.claim(1, &[("a", Exclusive), ("b", Exclusive)], false);
     assert!(matches!(both, Answer::Queued { .. }));
-    assert_eq!(clients.circle(0, "b"), ["client-1*", "client-0"]);
+    assert_eq!(clients.cycle(0, "b"), ["client-1*", "client-0"]);
 }
 
 #[test]
 fn a_claim_without_a_session_is_a_link_of_the_chain() {
     let mut clients = Clients::new(1);
     clients.take(0, "a");
-    clients.stranger(1, &["a", "b"], None);
-    assert_eq!(clients.circle(0, "b"), ["curl*", "client-0"]);
+    clients.queue_without_session(1, &["a", "b"], None);
+    assert_eq!(clients.cycle(0, "b"), ["curl*", "client-0"]);
 }
 
 /// The claim for any of two locks may leave the queue of `b` for `c`, but the claims before it
 /// stay.
 #[test]
-fn who_has_a_choice_hides_nobody_who_stands_before_him() {
+fn a_claim_for_any_lock_hides_no_claim_before_it() {
     let mut clients = Clients::new(2);
     clients.take(0, "a");
     clients.take(1, "c");
-    clients.stranger(1, &["a", "b"], None);
-    clients.stranger(2, &["b", "c"], Some(0));
-    assert_eq!(clients.circle(0, "b"), ["curl*", "client-0"]);
+    clients.queue_without_session(1, &["a", "b"], None);
+    clients.queue_without_session(2, &["b", "c"], Some(0));
+    assert_eq!(clients.cycle(0, "b"), ["curl*", "client-0"]);
 }
 
 /// Otherwise no client that holds a lock could wait behind these claims.
 #[test]
-fn a_crowd_with_a_choice_refuses_nobody() {
+fn many_claims_for_any_lock_cause_no_deadlock_refusal() {
     let world = World::with_limits(Limits {
         deadlock_visits: 100,
         ..Limits::default()
@@ -155,7 +155,7 @@ fn a_crowd_with_a_choice_refuses_nobody() {
     clients.take(1, "b");
     clients.take(2, "c");
     for id in 1..200 {
-        clients.stranger(id, &["b", "c"], Some(0));
+        clients.queue_without_session(id, &["b", "c"], Some(0));
     }
     clients.wait(0, "b");
 }
@@ -192,7 +192,7 @@ fn modes_that_go_together_do_not_wait_for_each_other() {
 }
 
 #[test]
-fn permits_are_given_back_by_anybody() {
+fn a_wait_for_permits_is_no_deadlock() {
     let mut clients = Clients::new(2);
     let permits = Mode::Permits { n: 1, capacity: 1 };
     for (client, name) in [(0, "a"), (1, "b")] {
@@ -206,7 +206,7 @@ fn permits_are_given_back_by_anybody() {
 }
 
 #[test]
-fn a_client_of_many_threads_waits_like_anybody() {
+fn a_client_of_many_threads_is_queued_without_a_deadlock_check() {
     let mut clients = Clients::new(1);
     let open = Operation::OpenSession {
         ttl_ms: A_MINUTE,
@@ -228,7 +228,7 @@ fn a_client_of_many_threads_waits_like_anybody() {
 
 /// The queued claim is before the last one, and waits for a lock that the last one's client holds.
 #[test]
-fn a_claim_in_line_waits_whoever_asked_for_it() {
+fn a_queued_claim_of_any_client_can_be_part_of_a_deadlock() {
     for together in [Exclusive, Shared] {
         let mut clients = Clients::new(1);
         let session = clients.world.session_of(A_MINUTE, "", true);
@@ -256,7 +256,7 @@ fn re_entrant_claims_of_one_session_do_not_wait_for_each_other() {
 }
 
 #[test]
-fn what_is_over_is_in_no_circle() {
+fn what_has_expired_is_in_no_cycle() {
     let mut clients = Clients::new(2);
     clients.take(0, "a");
     clients.take(1, "b");
@@ -347,7 +347,7 @@ fn the_claims_of_one_session_are_looked_at_as_far_as_a_search_goes() {
 }
 
 #[test]
-fn of_a_long_circle_its_beginning_and_its_end_are_told() {
+fn a_long_cycle_is_reported_by_its_beginning_and_its_end() {
     let count = CIRCLE_SHOWN_MAX + 3;
     let mut clients = Clients::new(count);
     let name = |number: usize| format!("lock-{number}");
@@ -357,17 +357,17 @@ fn of_a_long_circle_its_beginning_and_its_end_are_told() {
     for client in 0..count - 1 {
         clients.wait(client, &name(client + 1));
     }
-    let circle = clients.circle(count - 1, "lock-0");
+    let cycle = clients.cycle(count - 1, "lock-0");
     let told: Vec<String> = (0..CIRCLE_SHOWN_MAX - 1)
         .chain([count - 1])
         .map(|client| format!("client-{client}"))
         .collect();
-    assert_eq!(circle, told);
+    assert_eq!(cycle, told);
 }
 
 /// A conversion goes before the claims that already wait, so they wait for it from then on.
 #[test]
-fn who_waited_before_waits_for_one_that_converts() {
+fn an_earlier_waiter_waits_for_a_conversion() {
     let mut clients = Clients::new(3);
     let lease = Acquire {
         holder: Bytes::from_static(b"curl"),
@@ -397,7 +397,7 @@ fn who_waited_before_waits_for_one_that_converts() {
 
 /// A dry run reports the deadlock too.
 #[test]
-fn the_circle_of_a_conversion_is_foreseen() {
+fn a_dry_run_reports_the_deadlock_of_a_conversion() {
     let mut clients = Clients::new(2);
     let held = clients.claim(0, &[("a", Shared)], false);
     let Answer::Granted(held) = held else {
@@ -430,12 +430,12 @@ fn the_circle_of_a_conversion_is_foreseen() {
 }
 
 #[test]
-fn who_can_stand_beside_one_that_waits_waits_for_him_to_be_served_alone() {
+fn a_compatible_claim_waits_only_until_the_one_before_it_is_served() {
     let mut clients = Clients::new(2);
     clients.take(1, "a");
     for _ in 0..2 {
         let waits = clients.claim(0, &[("a", Shared)], false);
         assert!(matches!(waits, Answer::Queued { .. }), "{waits:?}");
     }
-    assert_eq!(clients.circle(0, "a"), ["client-0*"]);
+    assert_eq!(clients.cycle(0, "a"), ["client-0*"]);
 }

@@ -39,7 +39,7 @@ fn waits(world: &mut World, name: &str) {
 }
 
 #[test]
-fn who_waits_waits_through_it() {
+fn a_waiter_waits_through_the_lock_delay() {
     let mut world = World::new();
     let fence = world
         .granted(Client::None, delayed(DELAY_MS, lease("a")))
@@ -101,7 +101,7 @@ fn every_loss_begins_it() {
 
 /// Rule 41: during its lock delay a lost grant keeps its mode.
 #[test]
-fn it_keeps_out_whom_the_lock_kept_out() {
+fn a_lock_delay_excludes_the_claims_that_the_grant_excluded() {
     let mut world = World::new();
     let read = acquire("a", Shared, LEASE, 0);
     let fence = world
@@ -128,7 +128,7 @@ fn it_keeps_out_whom_the_lock_kept_out() {
 }
 
 #[test]
-fn nobody_has_what_was_lost() {
+fn a_lost_grant_is_not_held_during_its_lock_delay() {
     let mut world = World::new();
     let taken = delayed(DELAY_MS, lease("a"));
     let fence = world.granted(key(1), taken.clone()).fence;
@@ -192,7 +192,7 @@ fn a_grant_that_is_converted_keeps_it() {
 
 /// Each claim that entered the grant may still be working under it.
 #[test]
-fn who_enters_again_may_make_it_longer_and_never_shorter() {
+fn a_reentry_may_lengthen_the_lock_delay_and_never_shortens_it() {
     let mut world = World::new();
     let session = world.session(10_000, "");
     let own = |delay_ms| {

@@ -100,7 +100,7 @@ fn a_new_leader_gives_grace_once_in_a_while() {
 }
 
 #[test]
-fn grace_wakes_nobody_who_was_dead() {
+fn grace_revives_nothing_that_had_expired() {
     let limits = Limits {
         expiry_batch: 1,
         ..Limits::default()

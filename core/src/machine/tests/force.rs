@@ -57,7 +57,7 @@ fn only_the_grant_that_was_looked_at_is_taken() {
 }
 
 #[test]
-fn who_waits_gets_it_at_once_and_who_had_it_hears_so() {
+fn a_waiter_gets_the_lock_at_once_and_the_former_holder_is_told() {
     let mut world = World::new();
     let held = world.granted(Client::None, lease("a")).fence;
     let session = world.session(60_000, "");
@@ -163,7 +163,7 @@ fn however_often_it_was_entered() {
 }
 
 #[test]
-fn who_was_authenticated_counts_more_than_what_he_calls_himself() {
+fn the_authenticated_user_counts_more_than_the_given_name() {
     let mut world = World::new();
     let fence = world.granted(Client::None, lease("a")).fence;
     world.principal = "petra";
@@ -172,8 +172,8 @@ fn who_was_authenticated_counts_more_than_what_he_calls_himself() {
         by: "petra".into(),
         ..cause()
     };
-    let is_his = |event: &Event| matches!(event, Event::Lost { loss: Loss::Forced(cause), .. } if *cause == by);
-    assert!(is_his(&events[0]), "{events:?}");
+    let is_by_operator = |event: &Event| matches!(event, Event::Lost { loss: Loss::Forced(cause), .. } if *cause == by);
+    assert!(is_by_operator(&events[0]), "{events:?}");
 }
 
 #[test]

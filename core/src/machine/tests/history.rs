@@ -95,7 +95,7 @@ fn whats(transitions: &[Transition]) -> Vec<What> {
 }
 
 #[test]
-fn a_lock_tells_who_had_it_and_who_took_it() {
+fn the_history_of_a_lock_names_its_holder_and_the_operator_that_took_it() {
     let mut world = World::new();
     let held = world.granted(Client::None, lease("a")).fence;
     world.granted(Client::None, lease("b"));
@@ -133,7 +133,7 @@ fn each_way_in_which_a_grant_ends_has_its_name() {
 }
 
 #[test]
-fn who_ended_a_session_is_told_of_each_lock_that_went_with_it() {
+fn each_lock_of_a_killed_session_names_the_operator() {
     let mut world = World::new();
     let session = world.session(60_000, "");
     for (seq, name) in [(1, "a"), (2, "b")] {
@@ -152,7 +152,7 @@ fn who_ended_a_session_is_told_of_each_lock_that_went_with_it() {
 }
 
 #[test]
-fn who_waits_is_told_who_is_before_him_and_how_long_it_takes() {
+fn a_waiter_is_told_the_claims_before_it_and_the_expected_wait() {
     let mut world = World::new();
     let held = |world: &mut World, ms| {
         let fence = world.granted(Client::None, lease("a")).fence;
@@ -176,7 +176,7 @@ fn who_waits_is_told_who_is_before_him_and_how_long_it_takes() {
     let (urgent, _) = world.queued(key(3), wait(1));
     let place = |world: &World, ticket| {
         let (zone, now) = (ZoneId::new(0), world.machine.stamp());
-        world.machine.place_view(zone, ticket, now)
+        world.machine.position_view(zone, ticket, now)
     };
     let seen = place(&world, last).unwrap();
     let ahead: Vec<TicketId> = seen.ahead.iter().map(|one| one.ticket).collect();

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn one_holds_and_the_other_is_told_who() {
+fn a_second_client_is_refused_and_told_the_holder() {
     let mut world = World::new();
     let grant = world.granted(Client::None, lease("a"));
     assert_eq!(grant.remaining_ms, Some(10_000));
@@ -122,7 +122,7 @@ fn the_limit_of_zones_is_an_answer() {
 }
 
 #[test]
-fn who_is_nameless_is_known_by_its_session_or_its_principal() {
+fn a_nameless_holder_is_known_by_its_session_or_its_principal() {
     let mut world = World::new();
     let nameless = |name, life| {
         let key = path(name);

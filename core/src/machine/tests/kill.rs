@@ -122,7 +122,7 @@ fn one_may_end_its_own() {
 }
 
 #[test]
-fn only_of_the_last_few_it_is_said_who_ended_them() {
+fn only_the_last_few_killed_sessions_name_their_operator() {
     let mut world = World::new();
     let mut sessions = Vec::new();
     for _ in 0..=KILLED_TOLD_MAX {

@@ -81,7 +81,7 @@ fn a_mode_that_does_not_fit_blocks_those_behind_it() {
 /// Expired holders that are not removed yet exclude no claim, even if they come after holders that
 /// are alive.
 #[test]
-fn dead_holders_behind_living_ones_stand_in_nobodys_way() {
+fn expired_holders_behind_living_ones_block_no_claim() {
     let mut world = World::with_limits(Limits {
         expiry_batch: 1,
         ..Limits::default()
@@ -153,11 +153,11 @@ fn the_capacity_is_that_of_the_first_as_long_as_the_lock_is_in_use() {
         no_permits
     );
     assert_eq!(world.ask(Client::None, resize("p", 4)), no_permits);
-    assert_eq!(world.ask(Client::None, resize("nobody", 4)), no_permits);
+    assert_eq!(world.ask(Client::None, resize("unused", 4)), no_permits);
 }
 
 #[test]
-fn a_lock_that_grows_serves_who_waits() {
+fn a_lock_that_grows_serves_its_waiters() {
     let mut world = World::new();
     let session = world.session(100_000, "");
     world.granted(Client::None, take("p", permits(2, 2)));

@@ -17,7 +17,7 @@ fn a_retried_acquire_gets_what_it_has_and_extends_nothing() {
 }
 
 #[test]
-fn a_retried_wait_keeps_its_place() {
+fn a_retried_wait_keeps_its_position() {
     let mut world = World::new();
     let held = world.granted(Client::None, lease("a")).fence;
     world.queued(Client::None, acquire("a", Exclusive, LEASE, 5000));
@@ -163,7 +163,7 @@ fn a_session_has_a_window_and_what_is_confirmed_is_forgotten() {
 
 /// Clients choose these numbers, and the machine continues to count from them.
 #[test]
-fn a_number_that_nobody_can_have_reached_is_no_request() {
+fn an_unreachably_high_request_number_is_refused() {
     let mut world = World::new();
     let session = world.session(1_000_000, "");
     for (seq, done_through) in [

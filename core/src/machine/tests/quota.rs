@@ -55,7 +55,7 @@ fn a_user_has_so_many_locks_held_and_waited_for() {
     };
     assert_eq!(refusal.to_string(), text);
     assert!(is_full(&world.ask(Client::None, wait)), "to wait counts");
-    // Remembered, as other refusals are, by who opens the snapshot, too.
+    // Remembered, as other refusals are, by a server that opens the snapshot, too.
     let written = Written::of(&mut world.machine);
     world.machine = written.restored(Limits::default(), 3).unwrap();
     assert_eq!(world.ask(key(2), lease("c")), refused);
@@ -196,7 +196,7 @@ fn a_claim_for_many_locks_needs_room_for_all_and_one_for_any_for_one() {
 }
 
 #[test]
-fn who_has_more_than_a_lowered_quota_keeps_it() {
+fn a_holder_above_a_lowered_quota_keeps_its_locks() {
     let mut world = with_quota(3);
     let session = world.session(600_000, "");
     let mut mine = (1..).map(|seq| numbered(session, seq, 0));

@@ -177,7 +177,7 @@ fn what_is_not_covered_is_refused_instead_of_waiting_for_itself() {
 }
 
 #[test]
-fn who_waits_enters_when_its_session_came_to_hold_it() {
+fn a_waiter_reenters_when_its_session_gets_the_lock() {
     let mut world = World::new();
     let session = world.session(100_000, "");
     let held = world.granted(Client::None, lease("a")).fence;
@@ -198,7 +198,7 @@ fn who_waits_enters_when_its_session_came_to_hold_it() {
 }
 
 #[test]
-fn who_waits_for_more_than_its_session_came_to_hold_is_refused() {
+fn a_waiter_for_a_stronger_mode_than_its_session_got_is_refused() {
     let mut world = World::new();
     let session = world.session(100_000, "");
     let held = world.granted(Client::None, lease("a")).fence;
@@ -212,7 +212,7 @@ fn who_waits_for_more_than_its_session_came_to_hold_is_refused() {
 }
 
 #[test]
-fn who_stands_between_is_not_passed() {
+fn a_reentrant_claim_does_not_overtake_another_client() {
     let mut world = World::new();
     let session = world.session(100_000, "");
     let held = world.granted(Client::None, lease("a")).fence;

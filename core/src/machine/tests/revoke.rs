@@ -89,7 +89,7 @@ fn it_waits_for_what_its_holder_may_believe() {
 }
 
 #[test]
-fn who_does_not_answer_loses_it_no_later_than_ever() {
+fn a_silent_holder_loses_a_revoked_lock_no_later_than_otherwise() {
     let mut world = World::new();
     let fence = world.granted(Client::None, lease("a")).fence;
     world.told(Client::None, revoke("a", fence, 60_000));
@@ -212,7 +212,7 @@ fn its_session_may_enter_it_again() {
 /// A new leader extends all grants for a while. Revoked grants are extended too, and end right
 /// after that.
 #[test]
-fn a_change_of_leader_cuts_nobody_off() {
+fn a_change_of_leader_ends_no_revoked_grant_early() {
     let mut world = World::new();
     world.ms += 5_000; // the first leader's start extends all grants too
     let session = world.session(60_000, "");

@@ -47,7 +47,7 @@ fn a_session_lives_by_its_keep_alives_and_its_locks_with_it() {
 }
 
 #[test]
-fn who_closes_a_session_has_lost_nothing() {
+fn closing_a_session_is_no_loss() {
     let mut world = World::new();
     let [session, other] = [world.session(9000, "x"), world.session(9000, "y")];
     world.granted(
@@ -153,7 +153,7 @@ fn the_limit_of_sessions_is_an_answer() {
 }
 
 #[test]
-fn it_is_known_who_is_there_and_what_they_have() {
+fn sessions_are_listed_with_their_contents() {
     let mut world = World::new();
     let zone = ZoneId::new(0);
     let names = ["host-1", "other", "host-2", "host-3"];

@@ -56,7 +56,7 @@ fn a_crowd_that_ended_goes_in_pieces_and_then_the_lock_is_free() {
 }
 
 #[test]
-fn who_waits_stands_in_line_at_once_and_is_served_when_the_last_one_went() {
+fn a_waiter_is_queued_at_once_and_served_when_the_last_expired_holder_is_removed() {
     let mut world = world();
     let session = world.session(600_000, "");
     crowd(&mut world, 23);
@@ -76,7 +76,7 @@ fn who_waits_stands_in_line_at_once_and_is_served_when_the_last_one_went() {
 }
 
 #[test]
-fn who_fits_beside_the_dead_is_let_in_at_once() {
+fn a_claim_that_fits_beside_expired_holders_is_granted_at_once() {
     let mut world = world();
     crowd(&mut world, 23);
     let (answer, _) = world.told(Client::None, acquire("a", Shared, LEASE, 0));
@@ -106,7 +106,7 @@ fn each_command_may_end_one_where_the_entry_has_no_room_left() {
 
 /// Expired claims and expired offers are removed in several entries too.
 #[test]
-fn a_line_of_the_dead_goes_in_pieces() {
+fn a_queue_of_expired_claims_is_removed_in_pieces() {
     for is_offered in [false, true] {
         let mut world = world();
         let fence = world.granted(Client::None, acquire("a", Exclusive, Life::Static, 0));

@@ -25,7 +25,7 @@ fn next(events: &[Event]) -> TicketId {
 }
 
 #[test]
-fn it_goes_past_all_who_wait_in_one_entry() {
+fn a_transfer_passes_all_waiters_in_one_entry() {
     let mut world = World::new();
     let fence = world.granted(Client::None, lease("a")).fence;
     world.queued(key(1), waits(Exclusive));
@@ -53,7 +53,7 @@ fn it_goes_past_all_who_wait_in_one_entry() {
 /// A claim without a session is offered the lock. If its server does not answer, the claims before
 /// it are next.
 #[test]
-fn who_has_no_session_is_offered_it() {
+fn a_transfer_to_a_claim_without_a_session_is_an_offer() {
     let mut world = World::new();
     let fence = world.granted(Client::None, lease("a")).fence;
     let (first, _) = world.queued(key(1), waits(Exclusive));
@@ -67,7 +67,7 @@ fn who_has_no_session_is_offered_it() {
 }
 
 #[test]
-fn what_he_can_not_have_changes_nothing() {
+fn a_transfer_to_a_blocked_claim_changes_nothing() {
     let mut world = World::new();
     let (one, two) = (
         acquire("a", Shared, LEASE, 0),
@@ -100,7 +100,7 @@ fn what_he_can_not_have_changes_nothing() {
 }
 
 #[test]
-fn only_who_has_it_alone_hands_it_on() {
+fn only_a_sole_holder_transfers_a_lock() {
     let mut world = World::new();
     let session = world.session(60_000, "");
     let enter = || reentrant(acquire("a", Exclusive, Life::Session, 0));
@@ -140,7 +140,7 @@ fn what_is_being_converted_is_not_handed_on() {
 
 /// A session enters its re-entrant grant again. It never has two of them for one lock.
 #[test]
-fn who_has_it_already_gets_no_second_one() {
+fn a_transfer_to_a_reentrant_holder_makes_no_second_grant() {
     let mut world = World::new();
     let session = world.session(60_000, "");
     let again = |wait_ms| reentrant(acquire("a", Shared, Life::Session, wait_ms));

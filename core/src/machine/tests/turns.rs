@@ -38,7 +38,7 @@ fn a_priority_counts_as_having_come_earlier_and_no_more() {
 /// The highest priority overtakes only claims that came less than nine steps earlier, at any age of
 /// the cluster.
 #[test]
-fn who_has_waited_long_enough_is_overtaken_by_nobody() {
+fn a_claim_that_has_waited_long_enough_is_not_overtaken() {
     for began_ms in [0, 10_000_000] {
         let mut world = World::new();
         world.ms += began_ms;
@@ -55,7 +55,7 @@ fn who_has_waited_long_enough_is_overtaken_by_nobody() {
 
 /// A claim that fits is granted at once if no claim before it waits.
 #[test]
-fn who_goes_first_does_not_wait_for_those_behind() {
+fn the_first_claim_does_not_wait_for_those_behind_it() {
     let mut world = World::new();
     world.granted(Client::None, acquire("a", Shared, LEASE, 0));
     world.queued(key(1), waits("a"));
@@ -68,7 +68,7 @@ fn who_goes_first_does_not_wait_for_those_behind() {
 /// The session got the lock past its own earlier claim. That claim would now wait for its own
 /// session, so it is refused.
 #[test]
-fn who_goes_before_a_claim_of_its_own_session_ends_its_wait() {
+fn a_claim_that_overtakes_one_of_its_own_session_ends_that_wait() {
     let mut world = World::new();
     let session = world.session(60_000, "");
     world.granted(Client::None, acquire("a", Shared, LEASE, 0));
@@ -125,7 +125,7 @@ fn a_position_is_how_many_are_before() {
 /// A claim with a priority may cause a deadlock with the claims that it overtakes, even if its
 /// client holds nothing or has no session.
 #[test]
-fn who_goes_before_others_is_told_of_a_circle() {
+fn a_claim_that_would_deadlock_by_overtaking_is_refused() {
     let waits_for_both = |world: &mut World| {
         let one = world.session_of(600_000, "one", false);
         world.granted(Client::None, lease("a"));

@@ -22,7 +22,7 @@ fn any_of(names: &[(&str, Mode)]) -> Operation {
 }
 
 #[test]
-fn locks_are_counted_for_the_user_who_holds_them_or_waits() {
+fn locks_are_counted_for_the_user_that_holds_them_or_waits() {
     let mut world = World::new();
     let counted = |world: &World| locks_of(&world.machine, ["ann", "bob"]);
     let two = [("a", Exclusive), ("b", Exclusive)];
@@ -34,7 +34,7 @@ fn locks_are_counted_for_the_user_who_holds_them_or_waits() {
     let (any, _) = world.queued(key(2), any_of(&two));
     assert_eq!(counted(&world), [Some(2), Some(4)], "of several one counts");
     let zone = ZoneId::new(0);
-    assert_eq!(world.machine.user_who_waits(zone, all), Some(&b"bob"[..]));
+    assert_eq!(world.machine.waiting_user(zone, all), Some(&b"bob"[..]));
 
     world.principal = "";
     world.granted(Client::None, lease("d"));
@@ -53,7 +53,7 @@ fn locks_are_counted_for_the_user_who_holds_them_or_waits() {
 }
 
 #[test]
-fn who_converts_has_no_more_locks_than_before() {
+fn a_conversion_does_not_count_as_another_lock() {
     let mut world = World::new();
     let fence = world.granted(Client::None, acquire("a", Shared, LEASE, 0));
     let (fence, zone) = (fence.fence, ZoneId::new(0));
@@ -64,7 +64,7 @@ fn who_converts_has_no_more_locks_than_before() {
     let (ticket, _) = world.queued(key(1), wait);
     let counted = |world: &World| locks_of(&world.machine, ["ann", "bob"]);
     assert_eq!(counted(&world), [Some(1), Some(1)]);
-    let waits = world.machine.user_who_waits(zone, ticket);
+    let waits = world.machine.waiting_user(zone, ticket);
     assert_eq!(waits, Some(&b"ann"[..]));
     world.told(Client::None, release("a", bobs.fence));
     world.told(Client::None, Operation::Confirm { ticket });
@@ -94,7 +94,7 @@ fn a_snapshot_tells_whose_locks_are_whose() {
     assert_eq!(restored.state_hash(), world.machine.state_hash());
     assert_eq!(locks_of(&restored, ["ann", "bob"]), [Some(1), Some(1)]);
     let zone = ZoneId::new(0);
-    assert_eq!(restored.user_who_waits(zone, ticket), Some(&b"bob"[..]));
+    assert_eq!(restored.waiting_user(zone, ticket), Some(&b"bob"[..]));
 }
 
 /// Servers of the first release keep no users, and must come to the same state.

@@ -37,7 +37,7 @@ fn first_come_first_served() {
 }
 
 #[test]
-fn who_shares_is_served_together_and_nobody_overtakes() {
+fn shared_claims_are_served_together_and_none_overtakes() {
     let mut world = World::new();
     let session = world.session(100_000, "");
     let held = world.granted(Client::None, lease("a")).fence;
@@ -97,7 +97,7 @@ fn the_ttl_starts_with_the_grant() {
 }
 
 #[test]
-fn a_wait_ends_with_who_is_in_the_way() {
+fn a_wait_that_times_out_names_its_blockers() {
     let mut world = World::new();
     let held = world
         .granted(Client::None, acquire("a", Exclusive, Life::Static, 0))
@@ -178,7 +178,7 @@ fn an_offer_of_the_first_level_that_no_client_takes_passes_on() {
 }
 
 #[test]
-fn who_shares_is_asked_together() {
+fn shared_claims_are_offered_the_lock_together() {
     let mut world = World::new();
     let session = world.session(100_000, "");
     let held = world.granted(Client::None, lease("a")).fence;
@@ -201,7 +201,7 @@ fn who_shares_is_asked_together() {
 }
 
 #[test]
-fn who_leaves_the_line_lets_the_next_go_on() {
+fn a_claim_that_leaves_the_queue_unblocks_the_next() {
     let mut world = World::new();
     world.granted(Client::None, acquire("a", Shared, LEASE, 0));
     let (exclusive, _) = world.queued(Client::None, wait("a", Exclusive, 60_000));
@@ -248,7 +248,7 @@ fn the_limit_of_tickets_is_an_answer() {
 }
 
 #[test]
-fn a_lock_shows_its_line() {
+fn a_lock_shows_its_queue() {
     let mut world = World::new();
     let session = world.session(100_000, "web");
     world.granted(Client::None, lease("a"));
@@ -269,7 +269,7 @@ fn a_lock_shows_its_line() {
 }
 
 #[test]
-fn whose_turn_it_is_stands_before_the_first_place() {
+fn a_claim_with_an_offer_has_position_zero() {
     let mut world = World::new();
     let fence = world.granted(Client::None, lease("a")).fence;
     let waits = acquire("a", Exclusive, LEASE, 60_000);

@@ -37,7 +37,7 @@ fn two_that_are_left_and_differ_stop_both() {
 
 /// Otherwise a server would stop together with the faulty one while the third one is down.
 #[test]
-fn who_is_gone_still_vouches_for_what_it_had() {
+fn the_matching_digest_of_a_peer_that_is_down_still_counts() {
     for (agreed, is_alone) in [(60, false), (50, false), (49, true)] {
         let mut digests = server();
         hear(&mut digests, 0, 3, digest(agreed, ME));
@@ -48,7 +48,7 @@ fn who_is_gone_still_vouches_for_what_it_had() {
 
 /// Otherwise each server that stops could take the remaining ones with it.
 #[test]
-fn who_is_gone_differs_no_more() {
+fn a_peer_that_is_down_no_longer_counts_as_differing() {
     let mut digests = server();
     hear(&mut digests, 0, 2, digest(50, OTHER));
     assert!(digests.is_alone(at(0)));
@@ -56,7 +56,7 @@ fn who_is_gone_differs_no_more() {
 }
 
 #[test]
-fn who_has_not_come_so_far_is_waited_for() {
+fn a_lagging_peer_is_waited_for() {
     let mut digests = server();
     hear(&mut digests, 0, 3, digest(10, ME));
     hear(&mut digests, 0, 2, digest(50, OTHER));
@@ -67,7 +67,7 @@ fn who_has_not_come_so_far_is_waited_for() {
 
 /// The state that a server reads from its disk may be correct again.
 #[test]
-fn who_starts_anew_is_judged_anew() {
+fn a_restarted_peer_is_compared_afresh() {
     let mut digests = server();
     hear(&mut digests, 0, 2, digest(50, OTHER));
     digests.hear(at(1), (NodeId::new(2), Boot::new(2)), digest(50, ME));
@@ -78,7 +78,7 @@ fn who_starts_anew_is_judged_anew() {
 
 /// The digest of a peer that is ahead is compared when this server reaches its slot.
 #[test]
-fn a_word_from_ahead_waits() {
+fn a_digest_from_ahead_waits() {
     let mut digests = server();
     hear(&mut digests, 0, 2, digest(101, OTHER));
     hear(&mut digests, 1, 2, digest(105, OTHER));

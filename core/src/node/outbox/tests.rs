@@ -20,7 +20,7 @@ fn accepted(to: u64, upto: u64) -> Output {
 }
 
 #[test]
-fn words_that_wait_are_bounded() {
+fn waiting_outputs_are_bounded() {
     let mut outbox = Outbox::new(Ballot::ZERO);
     let mut out = Vec::new();
     let most = u64::try_from(HELD_WORDS_MAX).unwrap();
@@ -44,7 +44,7 @@ fn words_that_wait_are_bounded() {
 }
 
 #[test]
-fn a_word_that_waits_is_not_said_twice() {
+fn a_waiting_message_is_not_sent_twice() {
     let mut outbox = Outbox::new(Ballot::ZERO);
     let (mut out, record) = (Vec::new(), RecordNo::new(1));
     let words = [accepted(2, 7), accepted(2, 8), accepted(3, 7)];

@@ -92,7 +92,7 @@ fn the_policy_says_how_many_must_be_heard() {
 }
 
 #[test]
-fn who_drains_takes_no_clients() {
+fn a_draining_server_takes_no_clients() {
     let mut peers = PeerReports {
         draining: true,
         ..PeerReports::default()

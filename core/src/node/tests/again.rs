@@ -11,7 +11,7 @@ fn long_in_vain() -> (World, Tag) {
     let tag = world.ask(2, Client::None, acquire("a", 0));
     world.run(MS * 5000);
     world.is_lost = |_, _| false;
-    assert_eq!(world.reply(tag), None, "nobody heard of it");
+    assert_eq!(world.reply(tag), None, "no client got the answer");
     (world, tag)
 }
 

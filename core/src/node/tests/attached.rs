@@ -93,7 +93,7 @@ fn a_connection_that_is_gone_keeps_nothing_alive() {
 /// The client came back to the same server. The message that it was gone is decided after its first
 /// keep-alive.
 #[test]
-fn who_comes_back_is_there_before_the_log_says_so() {
+fn a_reconnected_client_counts_as_connected_before_the_log_says_so() {
     let (mut world, session) = connected();
     keep_alive(&mut world, 2, 2, session);
     world.step(2, Input::Closed { conn: 1 });
@@ -122,7 +122,7 @@ fn what_lives_by_no_connection_is_forgotten_while_it_stands() {
 
 /// For a session that has ended, the server proposes nothing and stores nothing.
 #[test]
-fn a_closed_session_is_nobodys() {
+fn a_server_keeps_nothing_for_a_closed_session() {
     let (mut world, session) = connected();
     world.ask(2, Client::None, Ask::CloseSession { session });
     world.run(MS * 100);

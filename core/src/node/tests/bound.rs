@@ -21,7 +21,7 @@ fn signs_what_is_asked(world: &mut World, bound: &Proof, key: &PrivateKey) {
     let sent = |ttl_ms| Ask::Renew {
         proof: bound
             .signed(key, Act::Renew(Some(9_000)))
-            .expect("nobody signed it"),
+            .expect("it is not signed yet"),
         ttl_ms,
     };
     for other in [None, Some(500)] {
@@ -32,13 +32,13 @@ fn signs_what_is_asked(world: &mut World, bound: &Proof, key: &PrivateKey) {
     let hands_on = |to| Ask::Transfer {
         proof: bound
             .signed(key, Act::Transfer(ticket(1)))
-            .expect("nobody signed it"),
+            .expect("it is not signed yet"),
         to: ticket(to),
     };
     assert!(is_bad(world, hands_on(2)));
     assert!(
         !is_bad(world, hands_on(1)),
-        "nobody waits, but it is signed"
+        "no claim waits, but it is signed"
     );
 }
 
@@ -66,7 +66,7 @@ fn a_bound_token_needs_a_signature_for_what_is_done() {
     };
     let bound = proof(token.bound_to(&key.public()));
     let release = |proof: &Proof, by: &PrivateKey, act| {
-        Ask::release(proof.signed(by, act).expect("nobody signed it"))
+        Ask::release(proof.signed(by, act).expect("it is not signed yet"))
     };
     assert!(is_bad(&mut world, Ask::release(bound.clone())));
     assert!(is_bad(&mut world, release(&bound, &key, Act::Renew(None))));
@@ -106,7 +106,7 @@ fn a_bound_token_needs_a_signature_for_what_is_done() {
 
 /// Wrong proofs are reported to the operator, once per second.
 #[test]
-fn wrong_proofs_are_told_to_who_watches_over_the_servers() {
+fn wrong_proofs_are_reported_to_the_operator() {
     let mut world = World::new(1);
     world.run(MS * 100);
     let tag = world.ask(1, Client::None, acquire("a", 0));
@@ -142,7 +142,7 @@ fn wrong_proofs_are_told_to_who_watches_over_the_servers() {
 }
 
 #[test]
-fn what_is_written_and_converted_is_signed_word_by_word() {
+fn every_field_of_a_write_and_a_conversion_is_signed() {
     let parts = [
         ("a", Mode::Shared),
         ("b c", Mode::Permits { n: 2, capacity: 5 }),

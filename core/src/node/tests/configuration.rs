@@ -135,7 +135,7 @@ fn a_server_that_hears_too_few_members_takes_no_new_work_but_operators() {
 }
 
 #[test]
-fn who_drains_answers_those_it_has_and_takes_no_more() {
+fn a_draining_server_answers_its_clients_and_takes_no_more() {
     let mut world = cluster();
     let before = world.ask(2, Client::None, acquire("a", 0));
     world.step(2, Input::Stop);
@@ -147,7 +147,7 @@ fn who_drains_answers_those_it_has_and_takes_no_more() {
 }
 
 #[test]
-fn an_operator_says_who_shall_lead() {
+fn an_operator_chooses_the_leader() {
     let mut world = cluster();
     let to = Some(NodeId::new(3));
     let tag = world.ask(2, Client::None, Ask::Admin(Admin::HandOver { to }));

@@ -28,7 +28,7 @@ fn a_leader_stays() {
         .iter()
         .filter(|(_, note)| matches!(note, OperatorEvent::Leading { .. }))
         .count();
-    assert_eq!(led, 1, "nobody else ever led");
+    assert_eq!(led, 1, "no other server ever led");
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn a_cut_off_leader_is_replaced_and_stops() {
     assert_eq!(world.leader(), 2, "the old one stopped leading");
     world.cut.clear();
     world.run(MS * 1000);
-    assert_eq!(world.leader(), 2, "its return disturbs nobody");
+    assert_eq!(world.leader(), 2, "its return disturbs no leader");
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn two_followers_do_not_keep_a_dead_leader_alive() {
 }
 
 #[test]
-fn without_a_quorum_nobody_leads() {
+fn without_a_quorum_no_server_leads() {
     let mut world = World::new(3);
     world.run(MS * 500);
     world.nodes.remove(&2);
@@ -137,7 +137,7 @@ fn a_leader_whose_disk_hangs_hands_over() {
 
 /// It would lead without knowing the locks until it has caught up.
 #[test]
-fn who_lags_far_behind_gets_no_pre_vote() {
+fn a_server_that_lags_far_behind_gets_no_pre_vote() {
     let mut world = World::new(3);
     world.run(MS * 500);
     for number in 0..=limits::OPEN_SLOTS_MAX {
@@ -293,7 +293,10 @@ impl Slow {
         while world.leaders().is_empty() {
             world.run(MS * 20);
             let took = world.now.since(before);
-            assert!(took <= MS * most_ms, "nobody leads after {took:?}: {case}");
+            assert!(
+                took <= MS * most_ms,
+                "no server leads after {took:?}: {case}"
+            );
         }
         let reigns = reigns_in(world, MS * 8_000);
         assert_eq!(reigns, 0, "the leader is deposed: {case}");
@@ -401,7 +404,7 @@ fn a_voter_waits_for_its_candidate_once_its_promise_is_durable() {
     let end = world.now.plus(MS * 2_000);
     let has_promised = |world: &World| world.disks[&3].promised.node == NodeId::new(2);
     while world.leaders().is_empty() {
-        assert!(world.now < end, "nobody leads");
+        assert!(world.now < end, "no server leads");
         let role = world.nodes[&3].view().role;
         assert!(!has_promised(&world) || role == "follower", "{role}");
         world.run(MS);

@@ -48,7 +48,7 @@ fn what_arrives_during_a_hand_over_is_answered() {
 }
 
 #[test]
-fn nobody_takes_over_who_cannot_be_heard() {
+fn an_unreachable_server_does_not_take_over() {
     let mut world = led(1);
     world.isolate(3);
     world.run(MS * 500);
@@ -80,7 +80,7 @@ fn a_leader_whose_heir_falls_silent_goes_on() {
 }
 
 #[test]
-fn a_word_of_an_earlier_leader_makes_nobody_stand() {
+fn a_message_of_an_earlier_leader_starts_no_election() {
     let mut world = led(1);
     let ballot = world.nodes[&1].view().ballot;
     world.step(1, Input::HandOver { to: None });
@@ -138,7 +138,7 @@ fn a_server_that_stops_hands_over_and_leads_no_more() {
 }
 
 #[test]
-fn a_lonely_server_that_stops_says_that_nobody_takes_over() {
+fn a_lone_server_that_stops_reports_that_it_has_no_successor() {
     let mut world = World::new(1);
     world.run(MS * 10);
     world.step(1, Input::Stop);
@@ -147,7 +147,7 @@ fn a_lonely_server_that_stops_says_that_nobody_takes_over() {
 }
 
 #[test]
-fn the_preferred_place_gets_the_leader_once_all_is_settled() {
+fn the_preferred_location_gets_the_leader_once_all_is_settled() {
     let mut world = World::preferring("au.perth", 3, "au.perth.dh4");
     world.isolate(3);
     world.run(MS * 2000);
@@ -162,7 +162,7 @@ fn the_preferred_place_gets_the_leader_once_all_is_settled() {
 
 /// The disk hangs whenever its server leads, so the server reports good values until then.
 #[test]
-fn the_preferred_place_is_left_alone_for_a_while_once_it_failed() {
+fn the_preferred_location_is_avoided_for_a_while_once_it_failed() {
     let mut world = World::preferring("au.perth", 3, "au.perth.dh4");
     for _ in 0..40_000 / 20 {
         let leads = world.leaders().contains(&3);
@@ -187,7 +187,7 @@ fn configure(world: &mut World, change: Change) {
 }
 
 #[test]
-fn the_preferred_place_is_the_one_that_the_log_says_last() {
+fn the_preferred_location_is_the_latest_one_in_the_log() {
     let mut world = World::preferring("au.perth", 3, "au.perth.dh4");
     world.run(MS * 1000);
     assert_eq!(world.leader(), 3);
@@ -282,11 +282,15 @@ fn a_leader_that_drains_hands_over_takes_no_clients_and_is_not_elected() {
     world.run(MS * 1000);
     assert_eq!(world.leader(), 5 - leader);
     world.run(MS * 6000);
-    assert_eq!(reasons(&world), [Why::Drains], "nobody looks back to it");
+    assert_eq!(
+        reasons(&world),
+        [Why::Drains],
+        "no server returns the leadership to it"
+    );
 }
 
 #[test]
-fn those_that_drain_serve_while_nobody_else_is_there() {
+fn draining_servers_serve_while_no_other_is_there() {
     let mut world = led(3);
     let held = world.ask(3, Client::None, acquire("a", 0));
     drain(&mut world, 3, 1, true);
@@ -310,7 +314,7 @@ fn those_that_drain_serve_while_nobody_else_is_there() {
 }
 
 #[test]
-fn one_that_drains_leads_while_nobody_else_can() {
+fn a_draining_server_leads_while_no_other_can() {
     let mut world = led(2);
     drain(&mut world, 2, 1, true);
     assert_ne!(world.leader(), 1);

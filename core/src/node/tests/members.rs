@@ -113,7 +113,7 @@ fn one_server_grows_to_three() {
 }
 
 #[test]
-fn a_newcomer_that_never_arrives_changes_nothing() {
+fn a_joining_server_that_never_arrives_changes_nothing() {
     let mut world = World::new(3);
     world.run(MS * 300);
     make(&mut world, 1, add(4));
@@ -317,7 +317,7 @@ fn all_others_replaced() -> (World, u64) {
 
 /// The member learns the changes from servers that it does not know.
 #[test]
-fn who_was_away_for_long_catches_up_with_strangers() {
+fn a_member_that_was_away_for_long_catches_up_from_unknown_servers() {
     let (mut world, away) = all_others_replaced();
     world.run(A_WHILE);
     assert_eq!(voters(&world).len(), 3);
@@ -326,7 +326,7 @@ fn who_was_away_for_long_catches_up_with_strangers() {
 
 /// The only remaining server was waiting for approval when this member last heard of it.
 #[test]
-fn who_waited_for_approval_is_listened_to_once_it_leads() {
+fn a_server_that_waited_for_approval_is_followed_once_it_leads() {
     let mut world = World::new(1);
     world.run(MS * 300);
     observe(&mut world, 2);
@@ -360,7 +360,7 @@ fn who_waited_for_approval_is_listened_to_once_it_leads() {
 }
 
 #[test]
-fn a_stranger_is_asked_again_if_the_first_question_was_lost() {
+fn an_unknown_server_is_asked_again_if_the_first_request_was_lost() {
     let (mut world, away) = all_others_replaced();
     world.cut.extend([(away, 4), (away, 5)]);
     world.run(A_WHILE);
@@ -372,7 +372,7 @@ fn a_stranger_is_asked_again_if_the_first_question_was_lost() {
 /// The next voters must have all entries on their disks. Otherwise an epoch could begin that no
 /// server can lead.
 #[test]
-fn a_newcomer_whose_disk_hangs_holds_up_nobody() {
+fn a_joining_server_whose_disk_hangs_does_not_block_the_cluster() {
     let mut world = World::new(1);
     world.run(MS * 300);
     observe(&mut world, 2);
@@ -393,7 +393,7 @@ fn a_newcomer_whose_disk_hangs_holds_up_nobody() {
 
 /// Requests that could not be sent to the leader are sent as soon as it is heard again.
 #[test]
-fn who_hears_its_leader_again_asks_again_at_once() {
+fn a_follower_that_hears_its_leader_again_resends_at_once() {
     let mut world = World::new(3);
     world.run(MS * 300);
     let leader = world.leader();
@@ -412,7 +412,7 @@ fn who_hears_its_leader_again_asks_again_at_once() {
 /// A new member acknowledges only what its leader proposed. It reports itself how much of the
 /// earlier log it has.
 #[test]
-fn a_newcomer_without_the_past_gets_no_vote() {
+fn a_joining_server_without_the_earlier_log_gets_no_vote() {
     let mut world = World::new(1);
     world.run(MS * 300);
     hold(&mut world, 1, "a");
@@ -438,7 +438,7 @@ fn a_newcomer_without_the_past_gets_no_vote() {
 
 /// A leader that waits for a new member accepts proposals again when that member is removed.
 #[test]
-fn a_wish_that_is_taken_back_while_the_leader_waits_holds_up_nobody() {
+fn a_member_change_that_is_withdrawn_while_the_leader_waits_blocks_nothing() {
     let mut world = World::new(1);
     world.run(MS * 300);
     make(&mut world, 1, add(2));

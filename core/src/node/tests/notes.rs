@@ -52,7 +52,7 @@ fn a_grant_that_ended_is_told_of_once_also_after_a_restart() {
             ..
         }) = world.reply(tag)
         else {
-            panic!("nobody else has it");
+            panic!("no other client has it");
         };
         let proof = Proof::of(grant, *token);
         world.ask(size, Client::None, Ask::release(proof));

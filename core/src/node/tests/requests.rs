@@ -143,7 +143,7 @@ fn a_held_lock_is_refused_released_and_granted_again() {
 }
 
 #[test]
-fn who_waits_without_a_session_is_granted_when_it_is_its_turn() {
+fn a_waiter_without_a_session_is_granted_in_its_turn() {
     let mut world = cluster();
     let first = world.ask(2, Client::None, acquire("a", 0));
     world.run(MS);

@@ -296,7 +296,7 @@ fn kinds(asks: &[Ask]) -> usize {
 }
 
 #[test]
-fn every_command_is_allowed_to_those_who_have_the_right_and_to_no_others() {
+fn every_command_is_allowed_exactly_to_users_with_the_right() {
     let mut world = world();
     assert_eq!(kinds(&samples("deploy/prod")), 51, "each command is tried");
     for lock in ["deploy/prod", "billing/7"] {
@@ -338,11 +338,11 @@ fn only_the_clusters_secret_lets_servers_in() {
     assert!(matches!(world.answer(tag), Answer::Configured { .. }));
     let shared = world.nodes[&1].view().machine.shared();
     let by = shared.history().next_back().map(|past| &*past.by);
-    assert_eq!(by, Some("root"), "the history names who did it");
+    assert_eq!(by, Some("root"), "the history names the user");
 }
 
 #[test]
-fn a_refusal_says_who_was_refused_what_and_how_to_allow_it() {
+fn a_refusal_names_the_user_the_operation_and_how_to_allow_it() {
     let mut world = world();
     let said = |reply: Reply| match reply {
         Reply::Failed(failure) => alloc::format!("{failure}"),
@@ -352,12 +352,12 @@ fn a_refusal_says_who_was_refused_what_and_how_to_allow_it() {
     let told = "user lock may not lock billing/7 in zone default; an admin can allow it: \
                 tenure user allow 'lock' 'lock billing/7'";
     assert_eq!(refused, told);
-    let unknown = said(ask_as(&mut world, "nobody", acquire("a", 0)));
+    let unknown = said(ask_as(&mut world, "unknown", acquire("a", 0)));
     assert!(unknown.starts_with("unknown API key"), "{unknown}");
     world.principal = Principal::Anonymous;
     let tag = world.ask(1, Client::None, Ask::Servers);
-    let nobody = said(world.reply(tag).unwrap().clone());
-    assert!(nobody.starts_with("not authenticated"), "{nobody}");
+    let anonymous = said(world.reply(tag).unwrap().clone());
+    assert!(anonymous.starts_with("not authenticated"), "{anonymous}");
 }
 
 /// A claim on a lock that users may see, and on one that they may not see.

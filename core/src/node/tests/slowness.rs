@@ -30,7 +30,11 @@ pub(super) struct Slowness {
 
 impl Slowness {
     /// The next message that has arrived by now.
-    pub(super) fn next_word(&mut self, now: HostTime, sent: &mut VecDeque<Word>) -> Option<Word> {
+    pub(super) fn next_message(
+        &mut self,
+        now: HostTime,
+        sent: &mut VecDeque<Word>,
+    ) -> Option<Word> {
         if self.one_way.is_zero() {
             return sent.pop_front();
         }

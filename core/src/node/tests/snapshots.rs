@@ -329,7 +329,7 @@ fn a_restart_goes_on_from_the_newest_snapshot() {
 
 /// The log below the snapshot is gone.
 #[test]
-fn a_snapshot_remembers_who_began_last() {
+fn a_snapshot_remembers_the_latest_leader_start() {
     let mut world = forgetful(Budget::default());
     let leader = world.leader();
     work(&mut world, leader, 0, 60);
@@ -382,7 +382,7 @@ fn callers_whose_answers_were_skipped_hear_that_it_is_unknown() {
 }
 
 #[test]
-fn what_an_install_jumped_over_is_given_to_nobody() {
+fn entries_that_an_install_skipped_are_sent_to_no_peer() {
     let mut world = forgetful(Budget::default());
     let (leader, cold) = (world.leader(), follower(&world));
     world.isolate(cold);

@@ -148,7 +148,7 @@ fn a_sessions_token_is_right_without_its_session() {
 /// A storage that gets the token of a former holder learns that the grant has ended, and not that
 /// the token is wrong.
 #[test]
-fn what_has_ended_does_not_hold_whoever_shows_its_token() {
+fn the_token_of_an_ended_grant_verifies_as_not_held() {
     let mut world = cluster();
     let (grant, token) = claim(&mut world, Client::None, Life::Static);
     let proof = Proof::of(&grant, token);

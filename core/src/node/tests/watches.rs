@@ -54,7 +54,7 @@ fn world() -> (World, u64, u64) {
 }
 
 #[test]
-fn who_watches_a_lock_hears_at_once_what_happens_to_it_and_to_no_other() {
+fn a_watcher_of_a_lock_gets_its_events_at_once_and_no_others() {
     let (mut world, leader, other) = world();
     let tag = world.ask(other, Client::None, watch(lock("a"), None));
     world.ask(leader, Client::None, acquire("b", 0));
@@ -80,7 +80,7 @@ fn stands(world: &World, tag: Tag) -> Option<u64> {
 }
 
 #[test]
-fn who_waits_hears_when_the_line_moves() {
+fn a_waiter_is_notified_when_the_queue_moves() {
     let (mut world, leader, other) = world();
     world.ask(leader, Client::None, acquire("a", 0));
     let waits: Vec<_> = (0..3)
@@ -120,7 +120,7 @@ fn who_waits_hears_when_the_line_moves() {
 }
 
 #[test]
-fn who_watches_all_hears_soon_and_goes_on_at_another_server() {
+fn a_watcher_of_all_locks_gets_events_soon_and_resumes_at_another_server() {
     let (mut world, leader, other) = world();
     let tag = world.ask(other, Client::None, watch(all(), None));
     for path in ["a", "b"] {
@@ -135,7 +135,7 @@ fn who_watches_all_hears_soon_and_goes_on_at_another_server() {
 }
 
 #[test]
-fn who_watches_some_is_looked_for_until_something_happens_to_these() {
+fn a_watch_of_a_prefix_waits_until_one_of_its_locks_has_an_event() {
     let (mut world, leader, other) = world();
     let some = Scope::Locks {
         prefix: machine::key::path_prefix("b"),
@@ -171,7 +171,7 @@ fn a_wait_in_which_nothing_happens_ends_and_the_next_begins_there() {
 
 /// Otherwise the server would report that nothing happens for as long as it is cut off.
 #[test]
-fn a_server_without_a_leader_sends_who_watches_to_others() {
+fn a_server_without_a_leader_sends_watchers_to_other_servers() {
     let (mut world, leader, other) = world();
     let tag = world.ask(other, Client::None, watch(all(), None));
     world.isolate(other);
@@ -184,7 +184,7 @@ fn a_server_without_a_leader_sends_who_watches_to_others() {
 }
 
 #[test]
-fn who_hangs_up_leaves_nothing_behind_and_one_too_many_is_refused() {
+fn a_watcher_that_hangs_up_leaves_nothing_behind_and_one_too_many_is_refused() {
     let mut limits = Limits::default();
     limits.queues.watches = 2;
     let mut world = World::limited(3, None, limits);
@@ -206,7 +206,7 @@ fn who_hangs_up_leaves_nothing_behind_and_one_too_many_is_refused() {
 
 /// One entry may contain more events than a server remembers.
 #[test]
-fn who_watches_one_lock_hears_that_he_may_have_missed_something() {
+fn a_watcher_of_one_lock_is_told_that_it_may_have_missed_events() {
     let mut limits = Limits::default();
     limits.machine.history = 1;
     let mut world = World::limited(3, None, limits);

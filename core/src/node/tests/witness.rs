@@ -98,7 +98,7 @@ fn it_keeps_a_peers_snapshot_and_lets_its_log_go() {
 
 /// Schedule F6: the leader's disk fails, and the remaining servers must have the earlier entries.
 #[test]
-fn who_was_away_gets_from_it_what_nobody_else_has() {
+fn a_server_that_was_away_gets_the_entries_that_only_the_witness_has() {
     let (mut world, arbiter) = arbited();
     let leader = world.leader();
     let away = 6 - leader - arbiter;
@@ -118,7 +118,7 @@ fn who_was_away_gets_from_it_what_nobody_else_has() {
 }
 
 #[test]
-fn while_nobody_has_a_snapshot_its_log_stays() {
+fn the_log_of_a_witness_stays_while_no_server_has_a_snapshot() {
     let (mut world, arbiter) = arbited();
     let leader = world.leader();
     work(&mut world, leader, 0, 60);
@@ -198,7 +198,7 @@ fn a_snapshot_that_rots_there_is_fetched_once_more() {
 }
 
 #[test]
-fn who_is_removed_leaves_as_what_it_is() {
+fn a_removed_witness_leaves_without_fetching_the_locks() {
     let (mut world, arbiter) = arbited();
     let leader = world.leader();
     let node = NodeId::new(arbiter);

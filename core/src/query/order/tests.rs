@@ -61,7 +61,7 @@ fn a_round_begins_after_the_last_turn_whether_or_not_that_lock_exists() {
 }
 
 #[test]
-fn what_is_no_order_is_told_with_its_place() {
+fn an_invalid_order_is_reported_with_its_position() {
     for (text, expected) in [
         (",", "at byte 0: expected a name"),
         ("a,", "at byte 2: expected a name"),

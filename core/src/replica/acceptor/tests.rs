@@ -111,7 +111,7 @@ fn a_promise_is_told_in_parts_that_fit_a_frame() {
 /// under that ballot, and its log tells whose time it knows. Where no accept is left, it may have
 /// followed any leader up to there.
 #[test]
-fn who_starts_again_tells_whose_time_it_followed() {
+fn a_restarted_acceptor_reports_whose_time_it_followed() {
     let told = |followed| {
         let mut replica = start(Recovered {
             boot: Boot::new(2),
@@ -140,7 +140,7 @@ fn who_starts_again_tells_whose_time_it_followed() {
 /// An attempt that makes progress needs this server's patience, even if it asked for votes itself
 /// in the meantime.
 #[test]
-fn who_asked_for_votes_follows_a_candidate_that_it_promised_and_that_goes_on() {
+fn a_server_that_asked_for_votes_follows_a_promised_candidate_that_makes_progress() {
     let mut replica = acceptor(0, 2);
     promise(&mut replica);
     let polling = Polling::new(ballot(3, 1), HostTime::ZERO);
@@ -162,7 +162,7 @@ fn who_asked_for_votes_follows_a_candidate_that_it_promised_and_that_goes_on() {
 /// This server never promised the ballot that chose the other value. The value came as decided,
 /// after a gap, and then the server restarted.
 #[test]
-fn who_knows_better_owes_a_leader_of_the_past_no_word() {
+fn an_acceptor_that_knows_another_decision_does_not_acknowledge_an_old_leader() {
     let decided = |slot| RecoveredEntry {
         slot: Slot::new(slot),
         ballot: None,

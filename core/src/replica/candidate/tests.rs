@@ -240,7 +240,7 @@ fn a_part_that_is_lost_is_asked_for_again() {
 /// The voter may still be writing another promise. The question is short, so it is sent in each
 /// round.
 #[test]
-fn who_has_not_promised_is_asked_with_each_round() {
+fn a_voter_that_has_not_promised_is_asked_in_each_round() {
     let mut world = World::new();
     world.busy_until = 500;
     let took = world.leads_at();
@@ -322,7 +322,7 @@ fn entries(upto: u64) -> Vec<Entry> {
 
 /// The promises that it has gathered still count, and it leads above what it learned.
 #[test]
-fn who_gathers_promises_and_learns_more_goes_on() {
+fn a_candidate_that_learns_decisions_keeps_its_promises() {
     let mut world = World::new();
     world.go_on_to(OPEN / 2);
     let candidate = candidate_of(&world.servers);

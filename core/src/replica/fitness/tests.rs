@@ -23,7 +23,7 @@ fn a_disk_is_slow_only_beside_a_much_faster_one() {
 }
 
 #[test]
-fn who_is_low_on_space_or_stops_or_hears_too_few_is_not_fit() {
+fn a_server_that_is_low_on_space_or_stops_or_hears_too_few_is_not_fit() {
     assert!(fit(1).is_fit());
     let low = Fitness {
         space: Space::Low,

@@ -209,7 +209,7 @@ fn silence_does_not_hold_up_an_older_one_for_long() {
 /// Otherwise a server that fetches a newer snapshot and loses a message now and then would start
 /// again with the older one, for ever.
 #[test]
-fn a_lost_word_costs_nothing_of_what_is_here() {
+fn a_lost_message_discards_no_fetched_chunk() {
     let mut learner = replica(1, 7);
     hear(&mut learner, 1, 2, offer(ID, 6));
     for index in 0..5 {
@@ -333,7 +333,7 @@ fn a_laggard_does_not_fill_the_disk() {
 }
 
 #[test]
-fn who_is_low_on_room_keeps_nothing_for_others() {
+fn a_server_that_is_low_on_space_keeps_nothing_for_others() {
     let mut source = replica(2, 200);
     make(&mut source, 89..91);
     let get = || Message::SnapshotGet { id: ID, index: 0 };

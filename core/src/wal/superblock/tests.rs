@@ -116,7 +116,7 @@ fn a_start_from_an_older_copy_has_a_number_of_its_own() {
         again < third,
         "and is known to be older than its server's last start"
     );
-    let questions = [first, second, again].map(Boot::first_question);
+    let questions = [first, second, again].map(Boot::first_query_number);
     let distance = |one: u64, other: u64| one.abs_diff(other) >= 1 << 40;
     assert!(distance(questions[0], questions[1]) && distance(questions[1], questions[2]));
 }

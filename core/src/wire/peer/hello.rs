@@ -244,7 +244,7 @@ impl PeerHandshake {
             epoch: Epoch::new(0),
             mark: self.config.shared().beginning(),
         };
-        self.check_place(&hello)?;
+        self.check_membership(&hello)?;
         let (node, found) = (word.node, word.incarnation);
         match self.known.get(&node) {
             None => Err(HelloRefusal::Stands { node }),
@@ -268,7 +268,7 @@ impl PeerHandshake {
     /// Lets a peer in and remembers its data directory and start, or returns the reason for
     /// refusing it.
     pub fn admit(&mut self, hello: &Hello) -> Result<(), HelloRefusal> {
-        self.check_place(hello)?;
+        self.check_membership(hello)?;
         let node = hello.node;
         if let Some((incarnation, boot)) = self.known.get(&node) {
             if *incarnation != hello.incarnation {
@@ -307,7 +307,7 @@ impl PeerHandshake {
     }
 
     /// Checks that the peer is a member of this cluster and looks for this server.
-    fn check_place(&self, hello: &Hello) -> Result<(), HelloRefusal> {
+    fn check_membership(&self, hello: &Hello) -> Result<(), HelloRefusal> {
         let (expected, found) = (VERSION, hello.version);
         if expected != found {
             return Err(HelloRefusal::Version { expected, found });

@@ -1,7 +1,7 @@
 //! The clients that send requests.
 
 use super::{Book, command};
-use crate::draw::{Number, Who};
+use crate::draw::{Number, Sender};
 use crate::observe::Observation;
 use tenure_core::ids::{RequestId, RequestSeq, SessionId, ZoneId};
 use tenure_core::machine::command::{Client, Command, Operation};
@@ -69,19 +69,19 @@ impl Book {
     }
 
     /// A command of this client. Sessions send requests in their own zone.
-    pub(super) fn from(&mut self, who: &Who, zone: ZoneId, operation: Operation) -> Command {
-        let client = self.client(who, zone);
+    pub(super) fn from(&mut self, sender: &Sender, zone: ZoneId, operation: Operation) -> Command {
+        let client = self.client(sender, zone);
         command(zone, client, operation)
     }
 
-    pub(super) fn client(&mut self, who: &Who, zone: ZoneId) -> Client {
-        match who {
-            Who::Nobody => Client::None,
-            Who::Named => {
+    pub(super) fn client(&mut self, sender: &Sender, zone: ZoneId) -> Client {
+        match sender {
+            Sender::Anonymous => Client::None,
+            Sender::Named => {
                 self.names += 1;
                 Client::Key(RequestId::new(self.names))
             }
-            Who::Session { nth, number } => self.number(*nth, number, zone),
+            Sender::Session { nth, number } => self.number(*nth, number, zone),
         }
     }
 

@@ -29,7 +29,7 @@ impl Book {
             }
         }
         let zone = zone_of(claim.zone);
-        let client = self.client(&claim.who, zone);
+        let client = self.client(&claim.sender, zone);
         let in_session = matches!(client, Client::Session { .. });
         // Static grants with a key may have no client that knows of them.
         let named = matches!(client, Client::Key(_));

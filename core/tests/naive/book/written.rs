@@ -37,7 +37,7 @@ impl Book {
             labels: drawn.labels.map(tags_of),
             taints: drawn.taints.map(tags_of),
         };
-        Some(self.from(&drawn.who, zone, Operation::Write(write)))
+        Some(self.from(&drawn.sender, zone, Operation::Write(write)))
     }
 
     /// Mostly a fence of this lock or of another one. Rarely none, which removes the gate, or zero.

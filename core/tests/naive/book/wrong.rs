@@ -1,7 +1,7 @@
 //! Invalid requests, each with a single error.
 
 use super::{Book, cause, zone_of};
-use crate::draw::{WRONGS, Who};
+use crate::draw::{Sender, WRONGS};
 use bytes::Bytes;
 use tenure_core::ids::{Fence, SessionId};
 use tenure_core::limits::{
@@ -21,19 +21,19 @@ const CLAIMS: u8 = 15;
 const OF_NO_SESSION: u8 = 8;
 
 impl Book {
-    pub(super) fn wrong(&mut self, who: &Who, what: u8) -> Command {
+    pub(super) fn wrong(&mut self, sender: &Sender, what: u8) -> Command {
         let key = self.known.keys[0].clone();
         let operation = if what < CLAIMS {
             Operation::Acquire(wrong_claim(key, what))
         } else {
             wrong_operation(key, what)
         };
-        let who = if what == OF_NO_SESSION {
-            &Who::Nobody
+        let sender = if what == OF_NO_SESSION {
+            &Sender::Anonymous
         } else {
-            who
+            sender
         };
-        self.from(who, zone_of(0), operation)
+        self.from(sender, zone_of(0), operation)
     }
 }
 

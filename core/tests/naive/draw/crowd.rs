@@ -1,6 +1,6 @@
 //! The beginning of a history: clients with one thread come, and soon wait for each other.
 
-use super::{Ask, Asked, Claim, Gap, Mood, Number, Step, Who, step};
+use super::{Ask, Asked, Claim, Gap, Mood, Number, Sender, Step, step};
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
@@ -24,25 +24,25 @@ pub(super) fn crowd() -> impl Strategy<Value = Vec<Step>> {
 /// ahead of the first one in that queue, by a priority or by a conversion.
 fn knot() -> impl Strategy<Value = Vec<Step>> {
     let locks = prop_oneof![Just((0u8, 1u8)), Just((1, 0)), Just((3, 0)), Just((1, 3))];
-    let late = prop_oneof![2 => Just(Who::Nobody), 1 => (1u8..4).prop_map(session)];
+    let late = prop_oneof![2 => Just(Sender::Anonymous), 1 => (1u8..4).prop_map(session)];
     let shares = (0u8..NONE, 0u8..NONE);
     (locks, late, shares, 0u8..NONE, any::<bool>()).prop_map(
-        |((first, second), who, shares, priority, converts)| {
+        |((first, second), sender, shares, priority, converts)| {
             let one = || session(0);
             let both = |(a, b)| vec![(first, a), (second, b)];
             let last = if converts {
                 Ask::Convert {
-                    who: who.clone(),
+                    sender: sender.clone(),
                     grant: 0,
                     parts: vec![(0, shares.0), (1, shares.1)],
                     wait: LONG,
                 }
             } else {
-                claim(who.clone(), both(shares), priority)
+                claim(sender.clone(), both(shares), priority)
             };
             let asks = [
                 claim(one(), vec![(first, SHARED)], NONE),
-                claim(who, both((SHARED, SHARED)), NONE),
+                claim(sender, both((SHARED, SHARED)), NONE),
                 claim(one(), vec![(second, EXCLUSIVE)], NONE),
                 last,
             ];
@@ -69,7 +69,7 @@ fn enters_from_queue() -> impl Strategy<Value = Vec<Step>> {
             mine(first),
             mine(second),
             Ask::Release {
-                who: session(1),
+                sender: session(1),
                 grant: 0,
                 key: 0,
                 all: true,
@@ -83,14 +83,14 @@ fn enters_from_queue() -> impl Strategy<Value = Vec<Step>> {
 /// for the other.
 fn loses_permits() -> impl Strategy<Value = Vec<Step>> {
     let more = |grant| Ask::Convert {
-        who: Who::Nobody,
+        sender: Sender::Anonymous,
         grant,
         parts: vec![(0, 1)],
         wait: LONG,
     };
-    let one = || claim(Who::Nobody, vec![(2, 0)], NONE);
+    let one = || claim(Sender::Anonymous, vec![(2, 0)], NONE);
     let fewer = Ask::Resize {
-        who: Who::Nobody,
+        sender: Sender::Anonymous,
         zone: 0,
         key: 0,
         capacity: 2,
@@ -116,7 +116,7 @@ fn batch(asks: Vec<Ask>) -> Step {
 
 const fn open(name: u8, threads: bool) -> Ask {
     Ask::Open {
-        who: Who::Nobody,
+        sender: Sender::Anonymous,
         zone: 0,
         ttl: 4,
         name,
@@ -126,14 +126,14 @@ const fn open(name: u8, threads: bool) -> Ask {
 }
 
 /// The latest session is the first.
-const fn session(nth: u8) -> Who {
+const fn session(nth: u8) -> Sender {
     let number = Number::Next { unconfirmed: 0 };
-    Who::Session { nth, number }
+    Sender::Session { nth, number }
 }
 
-const fn claim(who: Who, parts: Vec<(u8, u8)>, priority: u8) -> Ask {
+const fn claim(sender: Sender, parts: Vec<(u8, u8)>, priority: u8) -> Ask {
     Ask::Acquire(Claim {
-        who,
+        sender,
         zone: 0,
         parts,
         life: 3,

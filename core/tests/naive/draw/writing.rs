@@ -1,12 +1,12 @@
 //! Writing on locks.
 
-use super::{Mood, Who, ZONES, who};
+use super::{Mood, Sender, ZONES, sender};
 use proptest::option;
 use proptest::prelude::*;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Writing {
-    pub(crate) who: Who,
+    pub(crate) sender: Sender,
     pub(crate) zone: u8,
     pub(crate) key: u8,
     /// The grant that the writer proves. `None` writes without a proof, whichever client holds the
@@ -24,9 +24,9 @@ pub(super) fn writing(mood: Mood) -> impl Strategy<Value = Writing> {
     let taints = prop_oneof![8 => Just(None), 4 => Just(Some(0)), 1 => (1u8..5).prop_map(Some)];
     let what = (option::of(0u8..5), option::of(0u8..4), taints);
     let on = (0u8..ZONES, 0u8..8, option::of(0u8..8), 0u8..12);
-    (who(mood), on, what).prop_map(|(who, (zone, key, grant, seen), (value, labels, taints))| {
-        Writing {
-            who,
+    (sender(mood), on, what).prop_map(
+        |(sender, (zone, key, grant, seen), (value, labels, taints))| Writing {
+            sender,
             zone,
             key,
             grant,
@@ -34,6 +34,6 @@ pub(super) fn writing(mood: Mood) -> impl Strategy<Value = Writing> {
             value,
             labels,
             taints,
-        }
-    })
+        },
+    )
 }

@@ -155,7 +155,7 @@ impl Ledger {
 
     /// Records claims that were passed over because no server has their client. They keep their
     /// position for a while. A claim for any of several locks may then wait for other ones of them.
-    pub(super) fn hear_who_is_gone(&mut self, step: &Step<'_>) -> Checked {
+    pub(super) fn record_absent_callers(&mut self, step: &Step<'_>) -> Checked {
         let (now, boots) = (self.now, &self.boots);
         for waiting in &mut self.waiting {
             let is_gone_now = core::mem::take(&mut waiting.callers.is_gone_now);
@@ -202,7 +202,7 @@ impl Ledger {
 
     /// Records whether the client knows of its static grant. If not, the grant ends after a while
     /// or with its session, until the client asks again.
-    pub(super) fn hear_who_heard(&mut self, command: &Command, answer: &Answer) -> Checked {
+    pub(super) fn record_known_grants(&mut self, command: &Command, answer: &Answer) -> Checked {
         let (fence, ends, session) = match (&command.operation, command.client, answer) {
             (Operation::Unheard(unheard), _, Answer::Renewed { fence, ttl_ms, .. }) => {
                 let soon = self.now + nanos(PLACE_KEPT);
@@ -251,7 +251,7 @@ impl Ledger {
     }
 
     /// Checks that a waiting client keeps its claim, unless a client or an operator ends it.
-    pub(super) fn who_waits_is_not_cancelled(&self, step: &Step<'_>, waiting: &Waiting) -> Checked {
+    pub(super) fn waiters_keep_their_claims(&self, step: &Step<'_>, waiting: &Waiting) -> Checked {
         let ends_it = |command: &Command| match &command.operation {
             Operation::Cancel { ticket } => *ticket == waiting.id,
             Operation::CloseSession { session } => Some(*session) == waiting.session,

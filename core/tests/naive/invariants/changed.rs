@@ -13,7 +13,7 @@ impl Ledger {
     pub(super) fn hear_less(&mut self, command: &Command, fence: Fence) -> Checked {
         let shown = || format!("{command:?}");
         let Operation::Convert(convert) = &command.operation else {
-            return hold(false, "who did not ask is not converted", shown);
+            return hold(false, "a conversion needs a request", shown);
         };
         let held = self.held(command.zone, fence);
         let Some(held) = held.filter(|_| fence == convert.fence) else {
@@ -35,7 +35,7 @@ impl Ledger {
         hold(once, "a grant is converted once at a time", shown)?;
         let held = self.held(zone, convert.fence);
         let Some(held) = held.filter(|held| !is_no_more(&held.parts, &convert.parts)) else {
-            return Err(Broken("nobody waits for less", shown()));
+            return Err(Broken("a downgrade never waits", shown()));
         };
         Ok(changes(&held.parts, &convert.parts))
     }
@@ -56,7 +56,7 @@ impl Ledger {
         self.hear_fence(grant)?;
         hold(
             held.wanted.is_none(),
-            "who is to give a lock back gets no more",
+            "a revoked grant is not upgraded",
             shown,
         )?;
         hold(
@@ -148,7 +148,7 @@ fn capacity(step: &Step<'_>, zone: ZoneId, key: &Key) -> u32 {
             Mode::Permits { capacity, .. } => Some(capacity),
             _ => None,
         })
-        .expect("who converts holds")
+        .expect("a converting client holds the lock")
 }
 
 const fn permits(mode: Mode) -> u32 {

@@ -38,15 +38,19 @@ impl Ledger {
             shown,
         )?;
         let Some(next) = served(step, command, to) else {
-            return hold(false, "who is next is served in the same step", shown);
+            return hold(
+                false,
+                "the target of a transfer is served in the same step",
+                shown,
+            );
         };
         let parts = match next {
             Some(next) => self.held(zone, next).map(|held| (held.parts.clone(), true)),
             None => self.offered(to).map(|one| (one.parts.clone(), !one.any)),
         };
-        let (parts, known) = parts.expect("who was served holds, or waits for its confirm");
+        let (parts, known) = parts.expect("a served claim holds, or waits for its confirm");
         let about = parts.iter().any(|part| old.parts.of(&part.key).is_some());
-        hold(about, "who is next waited for the lock", shown)?;
+        hold(about, "the target of a transfer waited for the lock", shown)?;
         // A client that got it in between would still have it, since nothing ends without an event.
         let held = self.held.iter().filter(|one| one.zone == zone);
         let held = held.filter(|one| Some(one.fence) != next);

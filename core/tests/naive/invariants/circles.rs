@@ -7,13 +7,13 @@ use tenure_core::machine::command::Mode;
 use tenure_core::machine::parts::{Part, Parts};
 
 impl Ledger {
-    pub(super) fn nobody_waits_for_itself(&self, step: &Step<'_>) -> Checked {
+    pub(super) fn no_session_waits_for_itself(&self, step: &Step<'_>) -> Checked {
         if !step.settled {
             return Ok(());
         }
         for (zone, _) in &self.highest {
-            let stuck = self.who_is_stuck(*zone);
-            hold(stuck.is_empty(), "nobody waits for itself", || {
+            let stuck = self.stuck_tickets(*zone);
+            hold(stuck.is_empty(), "no session waits for itself", || {
                 format!("{stuck:?}")
             })?;
         }
@@ -23,7 +23,7 @@ impl Ledger {
     /// Claims and conversions that would wait for ever. Only a session with one thread keeps what
     /// it holds while it waits. Otherwise another thread may release it, and any client with the
     /// token can release a lease.
-    fn who_is_stuck(&self, zone: ZoneId) -> Vec<TicketId> {
+    fn stuck_tickets(&self, zone: ZoneId) -> Vec<TicketId> {
         let waiting = self.waiting.iter().filter(|one| one.zone == zone);
         // A claim that has an offer, or was passed over, waits for no other client than its own.
         let waiting = waiting.filter(|one| !one.offered && !one.callers.are_away);

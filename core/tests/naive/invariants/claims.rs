@@ -42,7 +42,7 @@ impl Waiting {
     /// Records that a claim for any lock leaves the other queues when one lock is offered. The next
     /// view or the end of the wait shows which lock that is. If the claim was cancelled at once, it
     /// stays unknown.
-    pub(super) fn leave_other_lines(&mut self, step: &Step<'_>) {
+    pub(super) fn leave_other_queues(&mut self, step: &Step<'_>) {
         if !self.any {
             return;
         }

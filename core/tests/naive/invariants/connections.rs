@@ -28,7 +28,7 @@ impl Alive {
             self.words.clear();
         }
         let ends = self.kept;
-        self.hear_word(Word { said, ends }, floor);
+        self.record_report(Word { said, ends }, floor);
     }
 
     fn hear_lost(&mut self, said: CommandId, now: u64, floor: u64) {
@@ -36,12 +36,12 @@ impl Alive {
         let held_up = held_up.map_or(0, |word| word.ends);
         if let Some(grace_ms) = self.grace_ms {
             let ends = held_up.min(now + grace_ms * MS);
-            self.hear_word(Word { said, ends }, floor);
+            self.record_report(Word { said, ends }, floor);
         }
     }
 
     /// Records a report. A late one changes nothing.
-    fn hear_word(&mut self, word: Word, floor: u64) {
+    fn record_report(&mut self, word: Word, floor: u64) {
         let mut words = self.words.iter_mut();
         match words.find(|one| one.said.node == word.said.node) {
             Some(last) if last.said > word.said => {}
@@ -71,7 +71,9 @@ impl Ledger {
         let (now, floor) = (self.now, self.floor());
         let mut all = self.sessions.iter_mut();
         let Some(alive) = all.find(|one| one.id == id) else {
-            return hold(false, "only who lives is kept alive", || format!("{id}"));
+            return hold(false, "only a living session is kept alive", || {
+                format!("{id}")
+            });
         };
         let lost = matches!(command.operation, Operation::Detach { .. });
         let told = if lost {
@@ -93,14 +95,14 @@ impl Ledger {
         self.believes_no_longer(id, ends);
         hold(
             taken.is_empty(),
-            "who is not connected hears nothing",
+            "a disconnected session is told nothing",
             || format!("{command:?}: {taken:?}"),
         )
     }
 
     /// Checks that no session outlives its ttl after the last keep-alive, or the last server that
     /// has its client.
-    pub(super) fn who_lives_was_kept_alive(&self, step: &Step<'_>) -> Checked {
+    pub(super) fn living_sessions_were_kept_alive(&self, step: &Step<'_>) -> Checked {
         let over = |one: &&Alive| one.kept <= self.now || one.ends <= self.now;
         let late = self.sessions.iter().find(over);
         hold(

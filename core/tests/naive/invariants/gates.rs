@@ -36,7 +36,7 @@ impl Ledger {
             (Answer::Refused(Refusal::FenceBehind { gate }), fence) => {
                 let late = fence.is_some_and(|fence| fence < highest);
                 let told = late && *gate == highest;
-                return hold(told, "only who is late is kept out", shown);
+                return hold(told, "only a late fence is refused", shown);
             }
             _ => return Ok(()),
         }

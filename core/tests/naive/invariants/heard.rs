@@ -32,14 +32,14 @@ impl Ledger {
                 Event::Answered { command_id, answer } => {
                     let command = command_of(step, *command_id);
                     let Some(command) = command else {
-                        return hold(false, "who did not ask is not answered", || {
+                        return hold(false, "an answer needs a request", || {
                             format!("{command_id:?}")
                         });
                     };
                     if let Answer::Queued { ticket, .. } | Answer::Offered { ticket } = answer {
                         self.hear_caller(step, command, *ticket);
                     }
-                    self.hear_who_heard(command, answer)?;
+                    self.record_known_grants(command, answer)?;
                     if !self.a_retry_is_told_what_was(command, answer)? {
                         self.hear_answer(step, command, answer)?;
                     }
@@ -56,7 +56,7 @@ impl Ledger {
                 Event::SessionKilled { session, .. } => self.hear_kill(step, *session)?,
             }
         }
-        self.hear_who_is_gone(step)
+        self.record_absent_callers(step)
     }
 
     fn a_command_is_done_once(&mut self, step: &Step<'_>) -> Checked {
@@ -163,7 +163,7 @@ impl Ledger {
             threads, grace_ms, ..
         } = command.operation
         else {
-            return hold(false, "who did not ask has no session", || format!("{id}"));
+            return hold(false, "a session needs a request", || format!("{id}"));
         };
         let mut alive = Alive {
             zone,
@@ -306,12 +306,14 @@ impl Ledger {
         }
         let mut all = self.waiting.iter_mut();
         let Some(waiting) = all.find(|one| one.id == ticket) else {
-            return hold(false, "only who waits is offered", || format!("{ticket}"));
+            return hold(false, "only a waiting claim gets an offer", || {
+                format!("{ticket}")
+            });
         };
         waiting.ends = waiting.offer_ends(now, level, boots);
         waiting.offered = true;
         waiting.callers.are_away = false;
-        waiting.leave_other_lines(step);
+        waiting.leave_other_queues(step);
         let outlives = waiting.session.is_none() || waiting.life == Life::Static;
         hold(
             outlives,
@@ -340,7 +342,7 @@ impl Ledger {
             })?;
         }
         if *answer == Answer::Refused(Refusal::Cancelled) {
-            self.who_waits_is_not_cancelled(step, &waiting)?;
+            self.waiters_keep_their_claims(step, &waiting)?;
         }
         if *answer == Answer::Refused(Refusal::Revoked) {
             let told = was_revoked_before(step, &waiting);
@@ -354,7 +356,7 @@ impl Ledger {
             return Ok(());
         };
         let lives = waiting.session.is_none() || self.session_ends(waiting.session).is_some();
-        hold(lives, "who is gone is granted nothing", || {
+        hold(lives, "an ended session is granted nothing", || {
             format!("{grant:?}")
         })?;
         if !waiting.offered && self.held(grant.zone, grant.fence).is_none() {
@@ -396,7 +398,7 @@ impl Ledger {
         hold(over, "no grant ends early", || {
             format!("{fence}: {ends:?}, {now}")
         })?;
-        self.nobody_believes(&held, loss)
+        self.holder_has_stopped_believing(&held, loss)
     }
 
     fn hear_expiry(&mut self, session: SessionId) -> Checked {

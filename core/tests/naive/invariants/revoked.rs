@@ -47,13 +47,17 @@ impl Ledger {
             return hold(false, "only what was looked at is wanted back", shown);
         };
         let told = is_written_down(step, zone, force, now, remaining_ms);
-        hold(told, "who wants a lock back is written down", shown)?;
+        hold(told, "the operator of a revocation is recorded", shown)?;
         let waits = self.converts(zone, fence).is_some();
-        hold(!waits, "who is to give a lock back gets no more", shown)?;
+        hold(!waits, "a revoked grant is not upgraded", shown)?;
         self.note_taken(session, fence);
         let believes = ends.into_iter().chain(self.session_ends(session)).min();
         let Some(believes) = believes else {
-            return hold(false, "who hears nothing is asked for nothing", shown);
+            return hold(
+                false,
+                "a holder that cannot be notified is not asked to release",
+                shown,
+            );
         };
         let held = self.held(zone, fence).expect("it is held");
         let mut wanted = Wanted {
@@ -72,7 +76,7 @@ impl Ledger {
         held.wanted = Some(wanted);
         hold(
             remaining_ms == Some(left),
-            "who is asked for a lock has as long as was said, or as he may believe",
+            "a revoked grant lasts as long as was said, or as its holder may believe",
             || format!("{command:?}: {remaining_ms:?} ms, and not {left}"),
         )
     }
@@ -125,12 +129,12 @@ impl Ledger {
     }
 
     /// Checks that the holder of a revoked grant loses it only after it stopped believing in it.
-    pub(super) fn nobody_believes(&self, held: &Held, loss: &Loss) -> Checked {
+    pub(super) fn holder_has_stopped_believing(&self, held: &Held, loss: &Loss) -> Checked {
         let believes = held.wanted.as_ref().map_or(0, |wanted| wanted.believes);
         let hard = *loss != Loss::Expired;
         hold(
             hard || believes <= self.now,
-            "nobody is cut off while he may believe",
+            "no grant ends while its holder may believe in it",
             || format!("{}: {believes}, {}", held.fence, self.now),
         )
     }

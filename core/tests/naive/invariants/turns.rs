@@ -58,7 +58,7 @@ impl Ledger {
         last.map(|waiting| waiting.came.at)
     }
 
-    pub(super) fn a_line_has_its_order(&self, zone: ZoneId, lock: &LockView) -> Checked {
+    pub(super) fn a_queue_has_its_order(&self, zone: ZoneId, lock: &LockView) -> Checked {
         let line = lock.waiters.iter().map(|waiter| {
             let mut all = self.waiting.iter();
             let one = all.find(|one| one.zone == zone && one.id == waiter.ticket);
@@ -99,7 +99,7 @@ impl Ledger {
     /// Checks that only claims with a right to it went ahead of a waiting claim: those with a
     /// higher priority that came little later, conversions (unless it is one itself), and those
     /// that a holder chose.
-    pub(super) fn nobody_overtakes(
+    pub(super) fn no_claim_overtakes(
         &self,
         step: &Step<'_>,
         zone: ZoneId,
@@ -157,7 +157,7 @@ impl Ledger {
                 was.is_some_and(|was| was.passed_over) || step.events.iter().any(passed)
             });
             let fair = !here || came_back || entered || offered || ahead || came_now || chosen;
-            hold(fair, "nobody overtakes", || {
+            hold(fair, "no claim overtakes", || {
                 format!("{event:?} before {first} of {}", lock.key)
             })?;
         }

@@ -15,22 +15,22 @@ impl Ledger {
         for (zone, lock) in &step.after.locks {
             no_two_incompatible_grants(lock)?;
             self.no_more_permits_than_the_capacity(step, *zone, lock)?;
-            self.a_line_has_its_order(*zone, lock)?;
+            self.a_queue_has_its_order(*zone, lock)?;
             self.no_two_convert_for_ever(step, *zone, &lock.key)?;
-            self.nobody_overtakes(step, *zone, lock)?;
+            self.no_claim_overtakes(step, *zone, lock)?;
         }
-        self.who_holds_is_who_was_granted(step)?;
-        self.who_waits_is_who_was_queued(step)?;
+        self.holders_match_grants(step)?;
+        self.waiters_match_queued_claims(step)?;
         self.what_is_kept_was_lost(step)?;
         self.what_is_written_stays(step)?;
-        self.who_lives_was_kept_alive(step)?;
+        self.living_sessions_were_kept_alive(step)?;
         self.positions_are_exact(step)?;
-        self.nobody_waits_in_vain(step)?;
+        self.no_claim_waits_in_vain(step)?;
         a_refusal_changes_nothing(step)
     }
 
     /// Checks that exactly the living grants are shown as holders, each with all of its keys.
-    fn who_holds_is_who_was_granted(&self, step: &Step<'_>) -> Checked {
+    fn holders_match_grants(&self, step: &Step<'_>) -> Checked {
         let mut told: Vec<(ZoneId, Fence, &Key, Mode, u32)> = Vec::new();
         for held in self
             .held
@@ -55,7 +55,7 @@ impl Ledger {
         })
     }
 
-    fn who_waits_is_who_was_queued(&self, step: &Step<'_>) -> Checked {
+    fn waiters_match_queued_claims(&self, step: &Step<'_>) -> Checked {
         let mut told: Vec<(ZoneId, TicketId, &Key)> = Vec::new();
         for waiting in &self.waiting {
             // A claim that is over may stay until an entry has room for its end.
@@ -138,7 +138,7 @@ impl Ledger {
 
     /// Checks that no claim waits without need: the first in all of its queues is served if its
     /// locks are free, or one of them if any is enough.
-    fn nobody_waits_in_vain(&self, step: &Step<'_>) -> Checked {
+    fn no_claim_waits_in_vain(&self, step: &Step<'_>) -> Checked {
         if !step.settled {
             return Ok(());
         }
@@ -152,7 +152,7 @@ impl Ledger {
                 };
                 !ticket.offered && !ticket.passed_over && own.is_due(ticket, is_free)
             });
-            hold(!vain, "nobody waits in vain", || {
+            hold(!vain, "no claim waits in vain", || {
                 format!("{id}: {ticket:?}")
             })?;
         }

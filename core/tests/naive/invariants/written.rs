@@ -21,22 +21,18 @@ impl Ledger {
     pub(super) fn hear_written(&mut self, command: &Command, version: Version) -> Checked {
         let shown = || format!("{command:?}: {version}");
         let Operation::Write(write) = &command.operation else {
-            return hold(
-                false,
-                "who writes nothing is told of nothing written",
-                shown,
-            );
+            return hold(false, "only a write is answered as written", shown);
         };
         let (zone, key) = (command.zone, &write.key);
         let holds = write.fence.is_none_or(|fence| {
             let held = self.held(zone, fence);
             held.is_some_and(|held| held.parts.of(key).is_some())
         });
-        hold(holds, "a holder writes while he holds the lock", shown)?;
+        hold(holds, "a holder writes while it holds the lock", shown)?;
         let card = self.card(zone, key).cloned();
         let was = card.as_ref().map_or(0, |card| card.version.get());
         let knew = write.expect.is_none_or(|seen| seen.get() == was);
-        hold(knew, "no writer undoes what he has not seen", shown)?;
+        hold(knew, "no writer undoes what it has not seen", shown)?;
         self.written
             .retain(|one| (one.zone, &one.key) != (zone, key));
         let Some(card) = after(card, write, version) else {

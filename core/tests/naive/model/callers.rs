@@ -261,8 +261,8 @@ impl Zone {
         ticket.until = ticket.waits_until;
         // Its session may have come to wait for clients that it would be ahead of. Then it goes to
         // the end.
-        let circle = self.circle(&ticket, limits, None);
-        if let Some(Answer::Refused(Refusal::Deadlock { .. })) = circle {
+        let cycle = self.cycle(&ticket, limits, None);
+        if let Some(Answer::Refused(Refusal::Deadlock { .. })) = cycle {
             (ticket.since, ticket.priority) = (now + 1, 0);
         }
         self.tickets.push(ticket);

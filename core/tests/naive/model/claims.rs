@@ -74,7 +74,7 @@ impl Zone {
         let takes = has.as_ref().unwrap_or(&ticket.parts);
         reasons.extend(self.no_room(takes, !free && may_wait, limits));
         if !free && may_wait {
-            reasons.extend(self.circle(&ticket, limits, told));
+            reasons.extend(self.cycle(&ticket, limits, told));
         }
         if let Some(answer) = one_of(&reasons, told) {
             return answer;
@@ -225,7 +225,7 @@ impl Zone {
             None => Usage::Free,
             Some(Mode::Permits { .. }) => {
                 let noted = self.capacities.iter().find(|(of, _)| of == key);
-                Usage::ByPermits(noted.expect("who uses permits said how many there are").1)
+                Usage::ByPermits(noted.expect("a claim for permits names the capacity").1)
             }
             Some(_) => Usage::InModes,
         }

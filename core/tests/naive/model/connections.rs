@@ -90,6 +90,6 @@ impl Session {
 
     fn held_up(&self) -> Nanos {
         let ends = self.words.iter().map(|word| word.until);
-        ends.max().expect("who opened it holds it up")
+        ends.max().expect("its opening keeps it alive")
     }
 }

@@ -108,14 +108,14 @@ impl Zone {
             return vec![Answer::Refused(self.held(ticket, now, told))];
         }
         let mut reasons = self.no_room(&ticket.parts, true, limits);
-        let by = self.who_waits_for(ticket);
+        let by = self.blocking_conversions(ticket);
         reasons.extend(upgrade_deadlock(&by, told).map(Answer::Refused));
-        reasons.extend(self.circle(ticket, limits, told));
+        reasons.extend(self.cycle(ticket, limits, told));
         reasons
     }
 
     /// Conversions that wait already and can't continue before this new one releases its locks.
-    fn who_waits_for(&self, newcomer: &Ticket) -> Vec<Blocker> {
+    fn blocking_conversions(&self, newcomer: &Ticket) -> Vec<Blocker> {
         let mut all = Vec::new();
         for part in newcomer.parts.iter() {
             let key = &part.key;

@@ -24,7 +24,7 @@ enum Next {
 impl Zone {
     /// The refusal of a new claim that would deadlock, with the reported circle if that is right.
     /// If there is too much to search, the service may have stopped early.
-    pub(super) fn circle(
+    pub(super) fn cycle(
         &self,
         newcomer: &Ticket,
         limits: &Limits,
@@ -43,7 +43,7 @@ impl Zone {
                 path.push(blocker);
                 match next {
                     Next::Own => {
-                        let told = told.filter(|told| self.is_circle(newcomer, told));
+                        let told = told.filter(|told| self.is_cycle(newcomer, told));
                         let refusal = Answer::Refused(Refusal::Deadlock { by: path });
                         return Some(told.cloned().unwrap_or(refusal));
                     }
@@ -74,7 +74,7 @@ impl Zone {
 
     /// Whether each reported claim waits for the next, and the last belongs to the session of the
     /// new claim.
-    fn is_circle(&self, newcomer: &Ticket, told: &Answer) -> bool {
+    fn is_cycle(&self, newcomer: &Ticket, told: &Answer) -> bool {
         let Answer::Refused(Refusal::Deadlock { by }) = told else {
             return false;
         };

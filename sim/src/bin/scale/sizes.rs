@@ -86,10 +86,10 @@ fn among_waiters(count: u64) -> f64 {
         let all = false;
         log.push(Client::None, Operation::Release { key, fence, all });
         spent += log.flush();
-        let ticket = log.events.iter().find_map(offered).expect("somebody waits");
+        let ticket = log.events.iter().find_map(offered).expect("a claim waits");
         log.push(Client::None, Operation::Confirm { ticket });
         spent += log.flush();
-        held = log.events.iter().find_map(granted).expect("it is his");
+        held = log.events.iter().find_map(granted).expect("it is granted");
     }
     spent.as_secs_f64() * 1e6 / WAITS as f64
 }

@@ -133,7 +133,7 @@ impl History {
 
     /// A claim was refused because its session would wait for itself. Checks that the reported
     /// circle ends at that session, and that the holders in it exist.
-    pub(super) fn note_circle(
+    pub(super) fn note_cycle(
         &self,
         command: &Command,
         by: &[Blocker],

@@ -15,7 +15,7 @@ use tenure_core::query::DryRun;
 impl History {
     /// A client asks for a dry run, under a name that no request has.
     pub fn on_asked_first(&mut self, command: &Command) {
-        self.once.on_question(command);
+        self.once.on_dry_run(command);
     }
 
     /// A server forecasts the answer to a command after `slot`. If that is the last slot, a copy of

@@ -54,7 +54,7 @@ impl History {
             }
             Refusal::Deadlock { by } => {
                 if self.once.is_refused_first(command) {
-                    self.note_circle(command, by, errors, marks);
+                    self.note_cycle(command, by, errors, marks);
                 }
             }
             Refusal::Tainted { .. }
@@ -222,7 +222,7 @@ impl History {
                 errors.check(is_told, "a retry gets its answer", detail);
             }
             Answer::Refused(Refusal::ConfigUnfit { why }) => {
-                marks.sometimes(*why == ChangeConflict::NotInvited, Mark::StrangerRefused);
+                marks.sometimes(*why == ChangeConflict::NotInvited, Mark::UninvitedRefused);
                 let is_clients = matches!(configure.change, Change::Policy(_));
                 errors.check(!is_clients, "clients ask for what fits", detail);
             }

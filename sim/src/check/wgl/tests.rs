@@ -68,7 +68,7 @@ fn two_holders_at_once_are_found() {
 }
 
 #[test]
-fn a_release_that_nobody_answered_may_have_happened_or_not() {
+fn an_unanswered_release_may_have_happened_or_not() {
     let mut calls = vec![
         call(1, (0, 10), granted(1)),
         call(1, (20, 0), released(1)),

@@ -1,6 +1,6 @@
 //! Checks each server.
 
-use super::{Check, ClusterFindings, alike, keys, who_says};
+use super::{Check, ClusterFindings, alike, keys, values_by_server};
 use crate::cluster::{ClusterState, ReportedServer, ReportedStatus};
 
 const GROUP: &str = "servers";
@@ -59,7 +59,7 @@ fn versions(servers: &ClusterState) -> Option<Check> {
         0 => return None,
         1 => Check::good(GROUP, format!("one version: {}", said.keys().next()?)),
         _ => Check::odd(GROUP, "the servers run different versions")
-            .cause(who_says(&said, Clone::clone))
+            .cause(values_by_server(&said, Clone::clone))
             .fix("finish the upgrade, one server after the other"),
     })
 }

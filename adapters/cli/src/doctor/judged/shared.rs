@@ -1,6 +1,6 @@
 //! Checks what the servers have in common: the configuration, the time and the locks.
 
-use super::{Check, ClusterFindings, Severity, alike, who_says};
+use super::{Check, ClusterFindings, Severity, alike, values_by_server};
 use crate::cluster::ClusterState;
 use crate::doctor::asked::{ReportedLock, ReportedMember, ReportedUser, ReportedZone};
 use crate::print::{at_most, millis, time};
@@ -30,7 +30,7 @@ pub(super) fn judge(found: &ClusterFindings) -> Vec<Check> {
 fn configuration(servers: &ClusterState) -> Check {
     let said = alike(servers, |status| (status.change, status.hash.clone()));
     let changes = alike(servers, |status| status.change);
-    let all = who_says(&said, |(change, hash)| format!("change {change} {hash}"));
+    let all = values_by_server(&said, |(change, hash)| format!("change {change} {hash}"));
     if said.len() <= 1 {
         Check::good(GROUP, format!("all servers have the same: {all}"))
     } else if said.len() > changes.len() {

@@ -59,7 +59,7 @@ fn found(told: &Value) -> Vec<Check> {
 }
 
 #[test]
-fn who_is_well_hears_so() {
+fn a_healthy_cluster_is_reported_as_healthy() {
     assert_eq!(found(&well()), []);
     let good: Vec<String> = checks(&well())
         .into_iter()
@@ -153,7 +153,7 @@ fn each_fault_is_named_with_its_cause_and_what_to_do() {
 
 /// The server that waits for approval hears no other server, so it knows no leader.
 #[test]
-fn who_waits_for_approval_is_no_trouble_of_the_network() {
+fn a_server_that_waits_for_approval_is_no_network_fault() {
     let mut told = well();
     told["config"]["members"][2]["next"] = json!({ "ask": "voter" });
     told["servers"][2]["status"]["leader"] = Value::Null;

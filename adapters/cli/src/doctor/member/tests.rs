@@ -34,7 +34,7 @@ async fn wrong(folder: &Path) -> Vec<String> {
 }
 
 #[test]
-fn what_a_newcomer_has_is_looked_at_before_its_start() {
+fn the_files_of_a_joining_server_are_checked_before_its_start() {
     let looked = block_on(async {
         let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         let member = Listener::bind(any).await.expect("a port is free");

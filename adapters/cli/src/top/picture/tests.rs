@@ -9,7 +9,7 @@ fn told(locks: &[Value], waiting: u64) -> String {
 }
 
 #[test]
-fn those_who_wait_are_told_for_whom() {
+fn waiters_are_shown_with_their_blockers() {
     let held = json!({ "lock": "a", "waiting": 2, "holders": [{ "holder": "cron" }] });
     let lost = json!({ "holder": "dead", "lock_delay_remaining_ms": 9_000 });
     let delayed = json!({ "lock": "b", "waiting": 1, "holders": [], "lost": [lost] });

@@ -64,7 +64,7 @@ fn the_old_key_proves_nothing_after_the_rotation() {
         let root = OwnCertificate::root(&old).expect("the key is good");
         let dialer = Dialer::with(Connector::within(&root), OnLoopback::Tls);
         let (taken, _) = meet(listen(&new, Port::Clients).await, dialer).await;
-        let user = taken.expect("it may say who it is later").caller().user();
+        let user = taken.expect("it may authenticate later").caller().user();
         assert!(matches!(user, User::Refused(_)), "{user:?}");
 
         let server = OwnCertificate::server(&old, Vec::new()).expect("the key is good");

@@ -74,7 +74,7 @@ fn a_wrong_address_stops_no_server() {
 
 /// The log of the new member is still at the beginning, when other servers voted.
 #[test]
-fn a_newcomer_believes_those_that_vote_today() {
+fn a_joining_server_believes_the_current_voters() {
     let (began, today) = (config(1, 4), config(3, 4));
     let seen = |membership: &Config| {
         let shared = today.shared().clone();
@@ -90,7 +90,7 @@ fn a_newcomer_believes_those_that_vote_today() {
 }
 
 #[test]
-fn a_newcomer_waits_for_the_news_of_itself_and_for_its_approval() {
+fn a_joining_server_waits_until_it_is_known_and_approved() {
     let node = NodeId::new(4);
     let unknown = HelloRefusal::UnknownMember { node };
     let waits = HelloRefusal::NotApproved { node };
@@ -104,7 +104,7 @@ fn a_newcomer_waits_for_the_news_of_itself_and_for_its_approval() {
 }
 
 #[test]
-fn what_strangers_make_it_log_is_bounded() {
+fn logging_about_foreign_servers_is_bounded() {
     let mut refusals = HelloRefusalLog::default();
     for node in 0..1000 {
         assert!(refusals.is_news(NodeId::new(node), Some(removed(node))));

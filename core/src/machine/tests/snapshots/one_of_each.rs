@@ -272,11 +272,11 @@ fn write(world: &mut World) {
     let fence = world
         .granted(Client::None, acquire("written/2", Exclusive, ends, 0))
         .fence;
-    let in_his_name = Write {
+    let with_token = Write {
         fence: Some(fence),
         ..write("written/2", b"10.0.0.7")
     };
-    world.ask(Client::None, Operation::Write(in_his_name));
+    world.ask(Client::None, Operation::Write(with_token));
     let moved = Write {
         expect: Some(Version::new(7)),
         ..write("written/2", b"")

@@ -37,7 +37,7 @@ fn dead_callers_with_a_key_do_not_keep_the_lock_from_the_living() {
 
 /// The client asks again with the same key at another server, or was told to ask again at any time.
 #[test]
-fn who_comes_back_finds_his_place() {
+fn a_reconnected_client_keeps_its_queue_position() {
     for returns in [false, true] {
         let mut world = cluster();
         let held = holds(&mut world);
@@ -63,7 +63,7 @@ fn who_comes_back_finds_his_place() {
 /// The client was away for a while. The server that it left learns from the log that the client
 /// waits elsewhere.
 #[test]
-fn who_came_back_keeps_his_place() {
+fn a_client_that_waits_at_another_server_keeps_its_queue_position() {
     let mut world = cluster();
     let held = holds(&mut world);
     let client = Client::Key(RequestId::new(1));

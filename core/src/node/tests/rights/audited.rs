@@ -59,5 +59,5 @@ fn the_audit_log_hears_of_refusals_and_of_what_the_token_key_and_admins_do() {
         assert_eq!((&*forbidden.user, forbidden.verb), ("read", Verb::Force));
     }
     let unknown = [Finding::Unknown(Unauthenticated::UnknownKey)];
-    assert_eq!(told(key_of("nobody"), inspect("deploy/prod")), unknown);
+    assert_eq!(told(key_of("unknown"), inspect("deploy/prod")), unknown);
 }

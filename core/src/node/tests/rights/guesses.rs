@@ -13,7 +13,7 @@ fn coming(world: &World) -> impl Iterator<Item = u64> + use<> {
 }
 
 #[test]
-fn a_user_hears_nothing_of_a_claim_that_comes_after_the_question() {
+fn a_user_learns_nothing_of_a_claim_that_comes_after_the_query() {
     let mut world = world();
     granted(&mut world, "", acquire(HIDDEN, 0));
     world.principal = key_of("read");

@@ -340,9 +340,9 @@ fn a_server_that_has_just_started_judges_no_user() {
     granted(&mut world, "lock", acquire(LOCK, 0));
 }
 
-/// A user has a new API key beside the old one, which nobody removes.
+/// A user has a new API key beside the old one, which is never removed.
 #[test]
-fn an_api_key_ends_with_its_authority_also_for_those_who_wait() {
+fn an_api_key_ends_with_its_authority_also_for_waiters() {
     let mut world = world();
     let [old, new] = ["5f0c5f0c", "20cd20cd"];
     let key = |authority| format!("tnr_0_{authority}");

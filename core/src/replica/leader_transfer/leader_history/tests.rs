@@ -32,7 +32,7 @@ fn fails(leader_history: &mut LeaderHistory, second: u64) {
 }
 
 #[test]
-fn who_led_badly_is_left_alone_for_a_while_and_longer_each_time() {
+fn a_leader_that_failed_is_avoided_for_a_while_and_longer_each_time() {
     let mut leader_history = LeaderHistory::default();
     let mut second = 0;
     let mut wait = BACKOFF.as_secs();
@@ -80,7 +80,7 @@ fn an_heir_that_is_not_elected_failed() {
 }
 
 #[test]
-fn who_makes_room_for_the_preferred_place_did_not_fail() {
+fn a_leader_that_yields_to_the_preferred_location_did_not_fail() {
     let mut leader_history = LeaderHistory::default();
     leads(&mut leader_history, 1, 0);
     leads(&mut leader_history, 3, 5);

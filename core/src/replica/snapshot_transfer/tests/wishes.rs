@@ -99,7 +99,7 @@ fn one_that_can_not_be_kept_is_wished_for_ever_more_seldom() {
 }
 
 #[test]
-fn room_ends_the_wait_of_a_wish() {
+fn free_space_ends_the_pause_of_a_snapshot_request() {
     let mut witness = replica(1, 100);
     witness.want_snapshot(Slot::new(90));
     for ms in [1000, 2000, 4000] {
@@ -114,7 +114,7 @@ fn room_ends_the_wait_of_a_wish() {
 
 /// The log is not here, so nothing else helps this server.
 #[test]
-fn who_lacks_the_entries_asks_again_soon_though_it_could_not_keep_them() {
+fn a_server_that_lacks_the_entries_asks_again_soon_though_it_could_not_keep_them() {
     let mut learner = replica(1, 7);
     learner.want_snapshot(Slot::new(90));
     for turn in 1..=3 {
@@ -128,7 +128,7 @@ fn who_lacks_the_entries_asks_again_soon_though_it_could_not_keep_them() {
 }
 
 #[test]
-fn who_has_none_of_that_slot_says_nothing() {
+fn a_server_without_a_snapshot_of_that_slot_offers_nothing() {
     let mut full = replica(2, 100);
     let wish = |from| Message::SnapshotWish {
         from: Slot::new(from),

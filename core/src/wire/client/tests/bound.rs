@@ -53,7 +53,7 @@ fn granted(edge: &mut ServerConnection, asked: &Asked) -> Token {
 }
 
 #[test]
-fn who_names_a_key_gets_a_token_that_is_bound_to_it() {
+fn a_client_that_names_a_key_gets_a_token_that_is_bound_to_it() {
     let mut edge = edge();
     let claim = Ask::Acquire(acquire("a", 0));
     let asked = said(&mut edge, None, Client::Key(ID), &claim);
@@ -63,7 +63,7 @@ fn who_names_a_key_gets_a_token_that_is_bound_to_it() {
 }
 
 #[test]
-fn who_comes_back_with_a_key_gets_such_tokens_again() {
+fn a_client_that_resumes_with_a_key_gets_bound_tokens_again() {
     let mut edge = edge();
     prove(&mut edge);
     let after = Fence::default();

@@ -293,7 +293,7 @@ fn bad_values_are_named_and_the_connection_lives() {
 }
 
 #[test]
-fn only_who_proved_a_session_speaks_in_it() {
+fn only_a_client_that_proved_a_session_uses_it() {
     let belongings = Query::SessionContents {
         session: SESSION,
         after: Fence::default(),

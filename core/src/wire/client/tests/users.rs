@@ -155,7 +155,7 @@ fn a_key_is_missed() {
 }
 
 #[test]
-fn a_user_hears_who_it_is_or_why_not() {
+fn a_client_is_told_its_user_or_why_authentication_failed() {
     let heard = answers().into_iter().map(|(name, bytes)| {
         let mut heard = words(&mut BytesMut::from(&bytes[..]));
         (name, heard.remove(0).word)

@@ -195,7 +195,7 @@ fn changed(change: impl Fn(&mut Hello)) -> Hello {
 }
 
 #[test]
-fn a_stranger_is_told_why_not() {
+fn the_hello_of_a_foreign_server_is_refused_with_a_reason() {
     let node = NodeId::new;
     let (ours, others) = (ClusterId([7; 16]), ClusterId([8; 16]));
     let cases = [
@@ -305,7 +305,7 @@ fn one_that_was_a_member_hears_that_it_is_not_any_more() {
 }
 
 #[test]
-fn a_newcomer_comes_in_once_it_is_let_in() {
+fn a_joining_server_connects_once_it_is_admitted() {
     let node = NodeId::new(4);
     let secret_hash = [5; 32];
     let invite = Change::Invite {
@@ -338,7 +338,7 @@ fn a_newcomer_comes_in_once_it_is_let_in() {
 }
 
 #[test]
-fn a_server_that_was_away_lets_in_whom_only_the_others_know() {
+fn a_server_that_was_away_admits_a_member_that_only_the_others_know() {
     let mut door = handshake(1);
     let newer = changes(&[newcomer(Role::Voter)]).shared().mark();
     let four = |incarnation| {
@@ -385,7 +385,7 @@ fn lists_that_differ_are_a_fork_from_the_start() {
 }
 
 #[test]
-fn nothing_of_a_stranger_is_remembered() {
+fn nothing_of_a_foreign_server_is_remembered() {
     let mut door = handshake(1);
     let stranger = changed(|hello| {
         hello.cluster = ClusterId([8; 16]);
