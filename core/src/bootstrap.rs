@@ -328,7 +328,7 @@ impl Bootstrap {
     }
 
     /// The message for the server `to`.
-    pub fn word(&self, to: NodeId) -> BootstrapMessage {
+    pub fn message(&self, to: NodeId) -> BootstrapMessage {
         let agreed = self.record.agreed.clone();
         BootstrapMessage {
             version: VERSION,
@@ -342,10 +342,10 @@ impl Bootstrap {
     }
 
     /// Notes a question or an answer of a member.
-    pub fn hear(&mut self, word: &BootstrapMessage) {
-        let has_agreed = matches!(word.stage, BootstrapStage::Agreed(_));
-        if has_agreed && self.config.peers().any(|peer| peer == word.node) {
-            self.agreed.insert(word.node, word.clone());
+    pub fn hear(&mut self, message: &BootstrapMessage) {
+        let has_agreed = matches!(message.stage, BootstrapStage::Agreed(_));
+        if has_agreed && self.config.peers().any(|peer| peer == message.node) {
+            self.agreed.insert(message.node, message.clone());
         }
     }
 
@@ -353,22 +353,22 @@ impl Bootstrap {
     /// questions of this round, so that an absent member does not count as present.
     pub fn judge(&self, answers: &BTreeMap<NodeId, BootstrapMessage>) -> BootstrapStep {
         let mut obstacles = Vec::new();
-        let mut words = Vec::new();
+        let mut messages = Vec::new();
         for peer in self.config.peers() {
             let agreed = self.agreed.get(&peer);
             let before = agreed.filter(|_| self.record.agreed.is_some());
             match self.check(peer, answers.get(&peer).or(before)) {
-                Ok(word) => words.push(word),
+                Ok(message) => messages.push(message),
                 Err(obstacle) => obstacles.push((peer, obstacle)),
             }
         }
         let Some(founders) = &self.record.agreed else {
-            return self.agree(&words, obstacles);
+            return self.agree(&messages, obstacles);
         };
         // A founded member knew that all had agreed.
         let is_founded =
-            |word: &&BootstrapMessage| matches!(word.stage, BootstrapStage::Founded(_));
-        match words.iter().any(is_founded) || obstacles.is_empty() {
+            |message: &&BootstrapMessage| matches!(message.stage, BootstrapStage::Founded(_));
+        match messages.iter().any(is_founded) || obstacles.is_empty() {
             true => BootstrapStep::Found(founders.clone()),
             false => BootstrapStep::Wait(obstacles),
         }
@@ -378,65 +378,71 @@ impl Bootstrap {
     fn check<'w>(
         &self,
         peer: NodeId,
-        word: Option<&'w BootstrapMessage>,
+        message: Option<&'w BootstrapMessage>,
     ) -> Result<&'w BootstrapMessage, Obstacle> {
-        let word = word.ok_or(Obstacle::Silent)?;
-        if word.version != VERSION {
-            let found = word.version;
+        let message = message.ok_or(Obstacle::Silent)?;
+        if message.version != VERSION {
+            let found = message.version;
             return Err(Obstacle::Version { found });
         }
-        if word.cluster != self.config.cluster() {
-            let found = word.cluster;
+        if message.cluster != self.config.cluster() {
+            let found = message.cluster;
             return Err(Obstacle::Cluster { found });
         }
-        if word.node != peer {
-            return Err(Obstacle::Member { found: word.node });
+        if message.node != peer {
+            return Err(Obstacle::Member {
+                found: message.node,
+            });
         }
         let own = self.record.incarnation;
-        match &word.stage {
-            BootstrapStage::Alone | BootstrapStage::Agreed(_) if word.list != self.record.list => {
+        match &message.stage {
+            BootstrapStage::Alone | BootstrapStage::Agreed(_)
+                if message.list != self.record.list =>
+            {
                 return Err(Obstacle::List);
             }
             BootstrapStage::Founded(with) if *with != own => return Err(Obstacle::Disagrees),
             BootstrapStage::Alone | BootstrapStage::Agreed(_) | BootstrapStage::Founded(_) => {}
         }
         let Some(founders) = &self.record.agreed else {
-            return match &word.stage {
+            return match &message.stage {
                 BootstrapStage::Founded(_) => Err(Obstacle::Forgotten),
-                BootstrapStage::Alone | BootstrapStage::Agreed(_) => Ok(word),
+                BootstrapStage::Alone | BootstrapStage::Agreed(_) => Ok(message),
             };
         };
-        let (expected, found) = (founders.of(peer).unwrap_or_default(), word.incarnation);
+        let (expected, found) = (founders.of(peer).unwrap_or_default(), message.incarnation);
         if expected != found {
             return Err(Obstacle::Incarnation { expected, found });
         }
-        match &word.stage {
+        match &message.stage {
             BootstrapStage::Alone => Err(Obstacle::NotYet),
             BootstrapStage::Agreed(others) if others != founders => Err(Obstacle::Disagrees),
-            BootstrapStage::Agreed(_) | BootstrapStage::Founded(_) => Ok(word),
+            BootstrapStage::Agreed(_) | BootstrapStage::Founded(_) => Ok(message),
         }
     }
 
     /// Agrees to all members, if all are present and none has agreed to others.
     fn agree(
         &self,
-        words: &[&BootstrapMessage],
+        messages: &[&BootstrapMessage],
         mut obstacles: Vec<(NodeId, Obstacle)>,
     ) -> BootstrapStep {
         let mut founders = Founders::default();
         let own = (self.config.me(), self.record.incarnation);
-        let others = words.iter().map(|word| (word.node, word.incarnation));
+        let others = messages
+            .iter()
+            .map(|message| (message.node, message.incarnation));
         founders.0.extend(others.chain([own]));
-        let disagrees = |word: &&&BootstrapMessage| match &word.stage {
+        let disagrees = |message: &&&BootstrapMessage| match &message.stage {
             BootstrapStage::Agreed(others) => {
                 let knows = |(node, incarnation)| others.of(node) == Some(incarnation);
                 !knows(own) || (obstacles.is_empty() && *others != founders)
             }
             BootstrapStage::Alone | BootstrapStage::Founded(_) => false,
         };
-        let disagreeing: Vec<_> = words.iter().filter(disagrees).collect();
+        let disagreeing: Vec<_> = messages.iter().filter(disagrees).collect();
         let disagreeing = disagreeing.into_iter();
-        obstacles.extend(disagreeing.map(|word| (word.node, Obstacle::Disagrees)));
+        obstacles.extend(disagreeing.map(|message| (message.node, Obstacle::Disagrees)));
         if !obstacles.is_empty() {
             return BootstrapStep::Wait(obstacles);
         }

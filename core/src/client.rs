@@ -514,7 +514,7 @@ impl Client {
             match self.caller.read(&mut self.incoming) {
                 Ok(Some(heard)) => {
                     self.learn_config();
-                    self.heard(heard.id, heard.word);
+                    self.heard(heard.id, heard.message);
                 }
                 Ok(None) => return,
                 Err(error) => self.garbled(error),

@@ -88,7 +88,7 @@ pub const SNAPSHOT_SLICE_RECORDS: usize = 2048;
 pub const SNAPSHOT_WINDOW: u32 = 4;
 /// Messages to peers that wait until the disk has what they state. A further message is dropped, as
 /// if the network had lost it, and its receiver asks again.
-pub const HELD_WORDS_MAX: usize = 1024;
+pub const HELD_OUTPUTS_MAX: usize = 1024;
 /// How long a source of a snapshot may be silent before the receiver tries another one.
 pub const TRANSFER_PATIENCE: Duration = Duration::from_millis(500);
 /// How long a server keeps an old snapshot for a peer that asks for nothing of it.
@@ -97,10 +97,10 @@ pub const PIN_PATIENCE: Duration = Duration::from_secs(5);
 /// fetching. The log since then stays too.
 pub const PIN_NEWER_MAX: u32 = 8;
 /// How often a server that cannot make snapshots asks a peer for one that is due.
-pub const SNAPSHOT_WISH_EVERY: Duration = Duration::from_secs(1);
+pub const SNAPSHOT_REQUEST_EVERY: Duration = Duration::from_secs(1);
 /// The longest pause after a received snapshot could not be stored. The first pause is
-/// [`SNAPSHOT_WISH_EVERY`], and each later one is twice as long.
-pub const SNAPSHOT_WISH_WAIT_MAX: Duration = Duration::from_secs(64);
+/// [`SNAPSHOT_REQUEST_EVERY`], and each later one is twice as long.
+pub const SNAPSHOT_REQUEST_WAIT_MAX: Duration = Duration::from_secs(64);
 /// Bytes per second that a server sends to peers that catch up, from its log and snapshots.
 pub const CATCHUP_BYTES_PER_SECOND: u64 = 32 << 20;
 /// Bytes that a server may send at once to peers that catch up, after a pause.
@@ -120,7 +120,7 @@ pub const RANK_DELAY: Duration = Duration::from_millis(25);
 /// How long a leader goes on without an answer of a quorum.
 pub const CHECK_QUORUM: Duration = Duration::from_millis(450);
 /// The longest time for which a server that failed as leader is not preferred.
-pub const REIGN_BACKOFF_MAX: Duration = Duration::from_secs(15 * 60);
+pub const LEADERSHIP_BACKOFF_MAX: Duration = Duration::from_secs(15 * 60);
 /// How old a leader's oldest open proposal may get before it reports that it has no quorum (rule
 /// 26).
 pub const COMMIT_STALL: Duration = Duration::from_secs(2);
@@ -146,7 +146,7 @@ pub const KEY_PAIRS_MAX: usize = 64;
 /// canonical form.
 pub const TAGS_BYTES_MAX: usize = 1 << 10;
 /// Bytes of all data written on the locks of one zone, including their keys.
-pub const CARDS_BYTES_MAX: usize = 64 << 20;
+pub const METADATA_BYTES_MAX: usize = 64 << 20;
 /// Keys of one claim. All of them together have at most `KEY_BYTES_MAX` bytes.
 pub const CLAIM_KEYS_MAX: usize = 64;
 /// Bytes of a holder's name.
@@ -191,7 +191,7 @@ pub const OFFER_MS: u64 = 5_000;
 pub const ANSWER_MS: u64 = 1_000;
 /// How long a client without a connection may take to ask again for its waiting claim or its static
 /// lock, in agreed time.
-pub const PLACE_KEPT: Duration = Duration::from_secs(30);
+pub const POSITION_KEPT: Duration = Duration::from_secs(30);
 /// Requests that were answered with one static lock and are remembered. After more of them, the
 /// lock counts as known to its client.
 pub const ANSWERED_MAX: usize = 16;
@@ -236,7 +236,7 @@ pub const GRACE: Duration = Duration::from_millis(300);
 /// A change of leader extends ttls at most once in this agreed time.
 pub const GRACE_INTERVAL: Duration = Duration::from_secs(10);
 /// Queues that are searched for the longest ones. The search blocks the node.
-pub const LINES_LOOKED_AT_MAX: usize = 16 << 10;
+pub const QUEUES_SCANNED_MAX: usize = 16 << 10;
 /// Events of locks that a server remembers, for all zones together.
 pub const HISTORY_MAX: usize = 128 << 10;
 /// Bytes of the keys and names in the events of locks that a server remembers. This is at least two
@@ -313,7 +313,7 @@ pub const BLOCKERS_SOUGHT_MAX: usize = 64;
 /// the queues behind further ones are free.
 pub const CHOICES_PASSED_MAX: usize = 64;
 /// Claims of a cycle of waits that a refusal names, from its beginning and its end.
-pub const CIRCLE_SHOWN_MAX: usize = 8;
+pub const CYCLE_SHOWN_MAX: usize = 8;
 /// Locks shown with one session, and also tickets.
 pub const SESSION_SHOWN_MAX: usize = 10;
 /// Holders shown with one lock.

@@ -185,7 +185,7 @@ impl Default for Limits {
             locks: limits::LOCKS_MAX,
             tickets: limits::TICKETS_MAX,
             sessions: limits::SESSIONS_MAX,
-            cards: limits::CARDS_BYTES_MAX,
+            cards: limits::METADATA_BYTES_MAX,
             answers: limits::DEDUPE_MAX,
             session_window: limits::SESSION_WINDOW,
             entries: limits::ENTRIES_MAX,
@@ -295,10 +295,10 @@ struct Origin {
 /// unused space. If it is too high, they grow once or twice.
 const BYTES_A_NAME: u64 = 64;
 
-const PLACE_BITS: u32 = 12;
+const INDEX_BITS: u32 = 12;
 /// Slots above this cannot be packed with a command's number. No cluster gets so far.
-const SLOT_MAX: Slot = Slot::new(u64::MAX >> (PLACE_BITS + 1));
-const _: () = assert!(limits::ENTRY_COMMANDS_MAX <= 1 << PLACE_BITS);
+const SLOT_MAX: Slot = Slot::new(u64::MAX >> (INDEX_BITS + 1));
+const _: () = assert!(limits::ENTRY_COMMANDS_MAX <= 1 << INDEX_BITS);
 
 /// A length as a number of 64 bits.
 fn u64_of(len: usize) -> u64 {
@@ -331,7 +331,7 @@ impl Origin {
     const fn packed(self) -> u64 {
         #[expect(clippy::as_conversions, reason = "u32 to u64 loses nothing")]
         let number = self.number as u64;
-        self.slot.get() << PLACE_BITS | number
+        self.slot.get() << INDEX_BITS | number
     }
 }
 

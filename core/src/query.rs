@@ -21,8 +21,8 @@ use core::cmp::Ordering;
 pub use event_query::{EventQuery, Scope, event_page};
 pub use order::Order;
 pub use session_query::{
-    SessionContents, SessionPage, SessionQuery, TicketPage, TicketQuery, belongings, sessions,
-    waiting,
+    SessionContents, SessionPage, SessionQuery, TicketPage, TicketQuery, session_contents,
+    sessions, waiting,
 };
 pub use work::{ItemQuery, LimitQuery, Paging, RowPage, items, limits, queues};
 
@@ -216,11 +216,11 @@ struct Ranked<'a> {
 
 impl Ord for Ranked<'_> {
     fn cmp(&self, other: &Self) -> Ordering {
-        let lines = match self.order.is_by_queue_length() {
+        let by_length = match self.order.is_by_queue_length() {
             true => other.waiting.cmp(&self.waiting),
             false => Ordering::Equal,
         };
-        lines.then_with(|| self.order.compare(self.key, other.key))
+        by_length.then_with(|| self.order.compare(self.key, other.key))
     }
 }
 

@@ -39,9 +39,9 @@ fn config() -> Config {
 }
 
 /// A connection on which session 0x55 was proved. Its stream 0 is unused.
-fn edge(config: &Config) -> ServerConnection {
+fn server(config: &Config) -> ServerConnection {
     let mut out = BytesMut::new();
-    let mut edge = ServerConnection::new(Principal::Local, config, &mut out);
+    let mut server = ServerConnection::new(Principal::Local, config, &mut out);
     let mut said = BytesMut::from(&b"\x20\x02\0\0\0\x3f"[..]);
     let ask = Ask::Resume {
         session: SESSION,
@@ -50,10 +50,10 @@ fn edge(config: &Config) -> ServerConnection {
     ClientConnection::default().ask(ID, &Client::None, &ask, &mut said);
     said.extend_from_slice(b"\x20\x02\0\0\0\0");
     let mut asked = Vec::new();
-    let read = edge.read(config, &mut said, &mut asked, &mut out);
+    let read = server.read(config, &mut said, &mut asked, &mut out);
     assert_eq!((read, asked.len()), (Ok(()), 1), "one request was made");
-    assert!(edge.reply(config, asked[0].number, &Reply::Resumed, &mut out));
-    edge
+    assert!(server.reply(config, asked[0].number, &Reply::Resumed, &mut out));
+    server
 }
 
 /// The result of reading a client's bytes.
@@ -64,12 +64,12 @@ struct Understood {
     end: Result<(), StreamError>,
 }
 
-fn understand(config: &Config, edge: &mut ServerConnection, pieces: &[&[u8]]) -> Understood {
+fn understand(config: &Config, server: &mut ServerConnection, pieces: &[&[u8]]) -> Understood {
     let (mut asked, mut answered) = (Vec::new(), BytesMut::new());
     let (mut buffer, mut end) = (BytesMut::new(), Ok(()));
     for piece in pieces {
         buffer.extend_from_slice(piece);
-        end = edge.read(config, &mut buffer, &mut asked, &mut answered);
+        end = server.read(config, &mut buffer, &mut asked, &mut answered);
         if end.is_err() {
             break;
         }
@@ -111,12 +111,12 @@ pub fn requests(bytes: &[u8]) {
     let piece = 1 + draw.below(64);
     let stream = draw.rest();
     let config = config();
-    let mut edge_whole = edge(&config);
+    let mut edge_whole = server(&config);
     let whole = memory::within(stream.len(), TIMES, || {
         understand(&config, &mut edge_whole, &[stream])
     });
     let pieces: Vec<&[u8]> = stream.chunks(piece).collect();
-    let in_pieces = understand(&config, &mut edge(&config), &pieces);
+    let in_pieces = understand(&config, &mut server(&config), &pieces);
     assert_eq!(whole, in_pieces, "a stream means the same however it comes");
 
     let few = whole.asked.iter().take(RESAID_MAX);
@@ -139,7 +139,7 @@ pub fn requests(bytes: &[u8]) {
     let mut caller = ClientConnection::default();
     while let Some(heard) = caller.read(&mut out).expect("our own answers are right") {
         let known = matches!(
-            heard.word,
+            heard.message,
             ServerMessage::Hello { .. }
                 | ServerMessage::Pong
                 | ServerMessage::Reset
@@ -164,7 +164,7 @@ fn say_again(config: &Config, one: &Asked) {
     };
     let mut said = BytesMut::new();
     ClientConnection::default().ask(id, client, ask, &mut said);
-    let again = understand(config, &mut edge(config), &[&said]);
+    let again = understand(config, &mut server(config), &[&said]);
     assert_eq!(again.asked.len(), 1, "one request is one request");
     let request = &again.asked[0].request;
     assert_eq!((&request.client, &request.ask), (client, ask), "said again");
@@ -193,7 +193,7 @@ fn listen(pieces: &[&[u8]]) -> Listened {
         buffer.extend_from_slice(piece);
         loop {
             match caller.read(&mut buffer) {
-                Ok(Some(word)) => heard.push(word),
+                Ok(Some(message)) => heard.push(message),
                 Ok(None) => break,
                 Err(error) => {
                     let end = Err(error);
@@ -222,7 +222,7 @@ pub fn answers(bytes: &[u8]) {
     for heard in whole.heard.into_iter().take(RESAID_MAX) {
         // A message in another encoding is written in the encoding of this version, which does not
         // change any more.
-        if let Some(once) = resay(&heard.word) {
+        if let Some(once) = resay(&heard.message) {
             let twice = resay(&once).expect("what was said can be said again");
             assert_eq!(once, twice, "written and read back");
         }
@@ -231,8 +231,8 @@ pub fn answers(bytes: &[u8]) {
 
 /// Encodes a message as a server of this version does, and reads it back. `None` if the node never
 /// sends such a message.
-fn resay(word: &ServerMessage) -> Option<ServerMessage> {
-    let reply = match word.clone() {
+fn resay(message: &ServerMessage) -> Option<ServerMessage> {
+    let reply = match message.clone() {
         ServerMessage::Decided {
             answer,
             token,
@@ -269,13 +269,13 @@ fn resay(word: &ServerMessage) -> Option<ServerMessage> {
         ServerMessage::Queues(ReadPoint { slot, stamp, .. }, page) => {
             Reply::Queues { page, slot, stamp }
         }
-        ServerMessage::Events { past, slot, stamp } => Reply::Events { past, slot, stamp },
+        ServerMessage::Events { page, slot, stamp } => Reply::Events { page, slot, stamp },
         ServerMessage::SessionContents {
-            belongings,
+            contents,
             tokens,
             slot,
         } => Reply::SessionContents {
-            belongings: Ok(belongings),
+            contents: Ok(contents),
             tokens,
             slot,
         },
@@ -289,15 +289,15 @@ fn resay(word: &ServerMessage) -> Option<ServerMessage> {
         | ServerMessage::Rejected(_) => return None,
     };
     let config = config();
-    let mut edge = edge(&config);
+    let mut server = server(&config);
     let mut said = BytesMut::new();
     ClientConnection::default().ask(ID, &Client::None, &Ask::Servers, &mut said);
-    let asked = understand(&config, &mut edge, &[&said]).asked;
+    let asked = understand(&config, &mut server, &[&said]).asked;
     let mut out = BytesMut::new();
-    assert!(edge.reply(&config, asked[0].number, &reply, &mut out));
+    assert!(server.reply(&config, asked[0].number, &reply, &mut out));
     let mut heard = listen(&[&out]);
     assert_eq!(heard.end, Ok(()), "our own answers are right");
     let one = heard.heard.pop().expect("one answer was given");
     assert_eq!((one.id, heard.heard.len()), (ID, 0), "to one request");
-    Some(one.word)
+    Some(one.message)
 }

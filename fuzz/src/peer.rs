@@ -72,21 +72,21 @@ fn check(frame: &Frame, bytes: &[u8]) {
         Body::Hello(hello) => greet(hello),
         Body::Refused(refusal) => assert!(!refusal.to_string().is_empty()),
         Body::Message(message) => entries(message).for_each(walk),
-        Body::Founding(word) => found(word),
+        Body::Bootstrap(message) => found(message),
     }
 }
 
 /// Checks that the message of one other server does not make this one begin a cluster, and that an
 /// existing cluster rejects it.
-fn found(word: &BootstrapMessage) {
-    let founding = Bootstrap::begin(config(), None, Incarnation::new(1)).expect("it begins");
-    let step = founding.judge(&BTreeMap::from([(word.node, word.clone())]));
+fn found(message: &BootstrapMessage) {
+    let bootstrap = Bootstrap::begin(config(), None, Incarnation::new(1)).expect("it begins");
+    let step = bootstrap.judge(&BTreeMap::from([(message.node, message.clone())]));
     assert!(
         matches!(step, BootstrapStep::Wait(_)),
         "one of two others is silent"
     );
     let handshake = PeerHandshake::new(config(), Incarnation::new(1), Boot::new(1));
-    let answer = handshake.answer_founder(word);
+    let answer = handshake.answer_founder(message);
     assert!(answer.is_err(), "the cluster knows none of them");
 }
 

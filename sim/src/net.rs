@@ -352,7 +352,7 @@ fn entry_bytes(message: &Message) -> usize {
         | Message::CatchUp { .. }
         | Message::SnapshotOffer { .. }
         | Message::SnapshotGet { .. }
-        | Message::SnapshotWish { .. }
+        | Message::SnapshotWanted { .. }
         | Message::ReadIndex { .. }
         | Message::ReadAt { .. }
         | Message::HandOver { .. }

@@ -17,7 +17,7 @@ pub struct Page {
     pub name: &'static str,
     servers: usize,
     /// The number of servers that are added later.
-    newcomers: usize,
+    joining: usize,
     /// Sets the options of this page's servers: disk space, limits, snapshots.
     differ: fn(&mut HostKnobs),
     script: fn(&mut Stage),
@@ -26,7 +26,7 @@ pub struct Page {
 impl Page {
     /// Runs the script and returns its transcript.
     pub fn play(&self) -> String {
-        let mut stage = Stage::new(self.servers, self.newcomers, self.differ);
+        let mut stage = Stage::new(self.servers, self.joining, self.differ);
         (self.script)(&mut stage);
         stage.transcript()
     }
@@ -54,7 +54,7 @@ const fn page(name: &'static str, servers: usize, script: fn(&mut Stage)) -> Pag
     Page {
         name,
         servers,
-        newcomers: 0,
+        joining: 0,
         differ: |_| {},
         script,
     }
@@ -76,9 +76,9 @@ const fn narrow(page: Page) -> Page {
     Page { differ, ..page }
 }
 
-/// A page on which `newcomers` servers are added.
-const fn growing(page: Page, newcomers: usize) -> Page {
-    Page { newcomers, ..page }
+/// A page on which `joining` servers are added.
+const fn growing(page: Page, joining: usize) -> Page {
+    Page { joining, ..page }
 }
 
 fn lost_promise(s: &mut Stage) {

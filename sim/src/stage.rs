@@ -72,10 +72,10 @@ fn knobs() -> HostKnobs {
 }
 
 impl Stage {
-    /// A cluster with `founders` running servers, none of which leads, and `newcomers` that are off
+    /// A cluster with `founders` running servers, none of which leads, and `joining` that are off
     /// until they are added. `differ` changes the options of the servers.
-    pub fn new(founders: usize, newcomers: usize, differ: fn(&mut HostKnobs)) -> Self {
-        let servers = founders + newcomers;
+    pub fn new(founders: usize, joining: usize, differ: fn(&mut HostKnobs)) -> Self {
+        let servers = founders + joining;
         let mut knobs = knobs();
         knobs.founders = Some(founders);
         differ(&mut knobs);

@@ -212,7 +212,7 @@ impl Worker {
         let ask = self.open.remove(&heard.id);
         let ask = ask.unwrap_or_else(|| panic!("not asked for: {heard:?}"));
         let number = u64::try_from(heard.id.get() & u128::from(u64::MAX)).expect("it was one");
-        match heard.word {
+        match heard.message {
             ServerMessage::Rejected(no) if no.retryable => self.say(heard.id, ask),
             ServerMessage::Decided {
                 answer: Answer::Granted(grant),
@@ -234,14 +234,14 @@ impl Worker {
                 answer: Answer::Released { .. },
                 ..
             } => {}
-            word => panic!("{word:?}"),
+            message => panic!("{message:?}"),
         }
     }
 }
 
-const fn is_granted(word: &ServerMessage) -> bool {
+const fn is_granted(message: &ServerMessage) -> bool {
     matches!(
-        word,
+        message,
         ServerMessage::Decided {
             answer: Answer::Granted(_),
             ..
@@ -255,7 +255,7 @@ fn first_answer(address: SocketAddr, number: u64, begun: Instant) {
         let asked = Native::connect(address, PATIENCE).and_then(|mut native| {
             native.ask(id(number, 1), &Client::None, &take(number), PATIENCE)
         });
-        if asked.is_ok_and(|answered| is_granted(&answered.word)) {
+        if asked.is_ok_and(|answered| is_granted(&answered.message)) {
             return;
         }
         assert!(begun.elapsed() < PATIENCE, "it is never there");
@@ -268,9 +268,9 @@ fn is_held(address: SocketAddr, number: u64) {
     let mut native = Native::connect(address, PATIENCE).expect("it listens");
     let other = id(number, 3);
     let answered = native.ask(other, &Client::None, &take(number), PATIENCE);
-    let word = answered.expect("it answers").word;
-    let is_held = matches!(&word, ServerMessage::Rejected(no) if no.code == codes::HELD.number);
-    assert!(is_held, "{word:?}");
+    let message = answered.expect("it answers").message;
+    let is_held = matches!(&message, ServerMessage::Rejected(no) if no.code == codes::HELD.number);
+    assert!(is_held, "{message:?}");
 }
 
 fn bytes_in(folder: &Path) -> u64 {

@@ -44,9 +44,9 @@ impl Probe {
         let ask = acquire(&path, Mode::Exclusive, life, Duration::ZERO, "probe");
         let id = RequestId::new(u128::from(number) << 64 | 1);
         let answered = self.0.ask(id, &Client::None, &ask, PATIENCE);
-        let word = answered.expect("its own wire is whole").word;
+        let message = answered.expect("its own wire is whole").message;
         matches!(
-            word,
+            message,
             ServerMessage::Decided {
                 answer: Answer::Granted(_),
                 ..

@@ -29,9 +29,9 @@ fn a_server_that_is_asked_to_stop_answers_first() {
         .say(then, &Client::None, &Ask::Servers)
         .expect("it is connected");
     let until = Instant::now() + PATIENCE;
-    let word = native.hear(until).expect("it answers");
+    let message = native.hear(until).expect("it answers");
     assert_eq!(
-        word.id, then,
+        message.id, then,
         "it took the claim before, and owes the answer"
     );
     members.signal(asked, Signal::TERM);
@@ -39,7 +39,7 @@ fn a_server_that_is_asked_to_stop_answers_first() {
     let heard = native.hear(until).expect("it answers before it goes");
     let is_granted = |answer: &Answer| matches!(answer, Answer::Granted(_));
     assert!(
-        matches!(&heard.word, ServerMessage::Decided { answer, .. } if is_granted(answer)),
+        matches!(&heard.message, ServerMessage::Decided { answer, .. } if is_granted(answer)),
         "{heard:?}"
     );
     let status = members.process(asked).end(PATIENCE);

@@ -40,11 +40,14 @@ fn a_client_of_another_cluster_is_told_so() {
         let mut native = service.native();
         let other = ClusterId([0x5a; 16]);
         assert_ne!(native.cluster(), other);
-        let word = native.hello(other, PATIENCE).expect("the server answers");
-        refused(&word, codes::WRONG_CLUSTER);
+        let message = native.hello(other, PATIENCE).expect("the server answers");
+        refused(&message, codes::WRONG_CLUSTER);
         let own = native.cluster();
-        let word = native.hello(own, PATIENCE).expect("the server answers");
-        assert!(matches!(word, ServerMessage::Hello { .. }), "{word:?}");
+        let message = native.hello(own, PATIENCE).expect("the server answers");
+        assert!(
+            matches!(message, ServerMessage::Hello { .. }),
+            "{message:?}"
+        );
     });
 }
 
@@ -72,7 +75,7 @@ fn a_declared_length_of_4_gib_is_refused_before_it_is_believed() {
         native.send(&bytes).expect("the server reads");
         let until = Instant::now() + PATIENCE;
         let heard = native.hear(until).expect("the server answers");
-        let text = refused(&heard.word, codes::TOO_LONG);
+        let text = refused(&heard.message, codes::TOO_LONG);
         assert!(text.contains("4294967295"), "{text}");
         let over = native.hear(until).expect_err("the connection is closed");
         assert_ne!(over.kind(), std::io::ErrorKind::TimedOut, "{over}");
@@ -108,11 +111,11 @@ fn an_unknown_command_is_refused_and_the_next_one_served() {
         native.send(&0x7abc_u16.to_be_bytes()).expect("it reads");
         let until = Instant::now() + PATIENCE;
         let heard = native.hear(until).expect("the server answers");
-        let text = refused(&heard.word, codes::INVALID_COMMAND);
+        let text = refused(&heard.message, codes::INVALID_COMMAND);
         assert!(text.contains("0x7abc"), "{text}");
         native.send(&numbers::PING.to_be_bytes()).expect("it reads");
         let heard = native.hear(until).expect("the server answers");
-        assert_eq!(heard.word, ServerMessage::Pong);
+        assert_eq!(heard.message, ServerMessage::Pong);
 
         let mut http = Http::connect(service.members.http(1), PATIENCE).expect("it listens");
         for (method, target, status) in [

@@ -26,8 +26,11 @@ impl Service {
         let ask = acquire("before", Mode::Exclusive, life, Duration::ZERO, "before");
         let mut native = service.native();
         let granted = native.ask(RequestId::new(7), &Client::None, &ask, PATIENCE);
-        let word = granted.expect("the server answers").word;
-        assert!(matches!(word, ServerMessage::Decided { .. }), "{word:?}");
+        let message = granted.expect("the server answers").message;
+        assert!(
+            matches!(message, ServerMessage::Decided { .. }),
+            "{message:?}"
+        );
         service
     }
 
@@ -53,14 +56,14 @@ impl Service {
 }
 
 /// The text of a refusal, which must have this code.
-pub(crate) fn refused(word: &ServerMessage, code: Code) -> &str {
-    match word {
+pub(crate) fn refused(message: &ServerMessage, code: Code) -> &str {
+    match message {
         ServerMessage::Rejected(rejection) => {
             assert_eq!(rejection.code, code.number, "{rejection:?}");
             assert!(!rejection.text.is_empty(), "it says why");
             &rejection.text
         }
-        word => panic!("not refused: {word:?}"),
+        message => panic!("not refused: {message:?}"),
     }
 }
 

@@ -40,25 +40,25 @@ impl Caller {
         let ask = acquire(&name, Mode::Exclusive, life, Duration::ZERO, "");
         let id = RequestId::new(u128::from(self.asked));
         let answered = self.native.ask(id, &Client::None, &ask, PATIENCE);
-        let word = answered.expect("the server answers").word;
+        let message = answered.expect("the server answers").message;
         if let ServerMessage::Decided {
             answer: Answer::Granted(grant),
             token: Some(token),
             ..
-        } = &word
+        } = &message
         {
             self.granted.push((grant.clone(), *token));
         }
-        word
+        message
     }
 
     /// Claims locks until one is refused.
     fn take_until_refused(&mut self) -> ServerMessage {
         loop {
             let before = self.granted.len();
-            let word = self.take(Life::Static);
+            let message = self.take(Life::Static);
             if self.granted.len() == before {
-                return word;
+                return message;
             }
             assert!(before < 20_000, "the disk is never full");
         }
@@ -69,9 +69,12 @@ impl Caller {
         let until = Instant::now() + PATIENCE;
         let before = self.granted.len();
         while self.granted.len() == before {
-            let word = self.take(Life::Static);
+            let message = self.take(Life::Static);
             let granted = self.granted.len() > before;
-            assert!(granted || Instant::now() < until, "no room yet? {word:?}");
+            assert!(
+                granted || Instant::now() < until,
+                "no room yet? {message:?}"
+            );
         }
     }
 }
@@ -134,12 +137,12 @@ fn a_full_server_waits_for_room() {
         for id in 100_000.. {
             let id = RequestId::new(id);
             let answered = caller.native.ask(id, &Client::None, &renew, patience);
-            match answered.map(|answered| answered.word) {
+            match answered.map(|answered| answered.message) {
                 // A request that waits for room gets no answer.
                 Err(_) => break,
                 Ok(ServerMessage::Decided { .. }) => {}
-                Ok(word) => {
-                    refused(&word, codes::DISK_FULL);
+                Ok(message) => {
+                    refused(&message, codes::DISK_FULL);
                     break;
                 }
             }
@@ -148,8 +151,8 @@ fn a_full_server_waits_for_room() {
         let mut other = Caller::of(&members, 1);
         refused(&other.take(Life::Static), codes::DISK_FULL);
         let (grant, token) = caller.granted.pop().expect("locks were granted");
-        let word = release(&mut other.native, 7, &grant, token);
-        refused(&word, codes::DISK_FULL);
+        let message = release(&mut other.native, 7, &grant, token);
+        refused(&message, codes::DISK_FULL);
         assert!(!members.process(1).is_over(), "{}", members.output());
         // A restart changes nothing, and needs no room.
         members.kill(1);
@@ -162,14 +165,14 @@ fn a_full_server_waits_for_room() {
         other.asked = 50_000;
         other.take_when_there_is_room();
         is_released(&release(&mut other.native, 8, &grant, token));
-        let word = other
+        let message = other
             .native
             .ask(RequestId::new(9), &Client::None, &renew, PATIENCE);
-        let word = word.expect("the server answers").word;
+        let message = message.expect("the server answers").message;
         let is_renewed = |answer: &Answer| matches!(answer, Answer::Renewed { .. });
         assert!(
-            matches!(&word, ServerMessage::Decided { answer, .. } if is_renewed(answer)),
-            "{word:?}"
+            matches!(&message, ServerMessage::Decided { answer, .. } if is_renewed(answer)),
+            "{message:?}"
         );
     });
 }
@@ -243,16 +246,16 @@ fn release(native: &mut Native, id: u128, grant: &Grant, token: Token) -> Server
     let release = Ask::release(proof(grant, token));
     let id = RequestId::new((1 << 64) + id);
     let answered = native.ask(id, &Client::None, &release, PATIENCE);
-    answered.expect("the server answers").word
+    answered.expect("the server answers").message
 }
 
-fn is_released(word: &ServerMessage) {
+fn is_released(message: &ServerMessage) {
     let is_there = matches!(
-        word,
+        message,
         ServerMessage::Decided {
             answer: Answer::Released { already: false, .. },
             ..
         }
     );
-    assert!(is_there, "a lock is lost: {word:?}");
+    assert!(is_there, "a lock is lost: {message:?}");
 }

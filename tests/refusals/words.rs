@@ -62,7 +62,7 @@ fn a_name_of_2_kib_is_refused() {
         native.send(&bytes).expect("the server reads");
         let heard = native.hear(Instant::now() + PATIENCE);
         let heard = heard.expect("the server answers");
-        let text = refused(&heard.word, codes::TOO_LONG);
+        let text = refused(&heard.message, codes::TOO_LONG);
         assert!(text.contains("2048") && text.contains("1024"), "{text}");
 
         let (status, output) = crate::common::ended(&mut acquire(service, &[&name]));

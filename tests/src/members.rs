@@ -376,7 +376,7 @@ impl Members {
             applied,
             digest,
             ..
-        }) = answered.map(|answered| answered.word)
+        }) = answered.map(|answered| answered.message)
         else {
             return None;
         };

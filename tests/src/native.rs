@@ -28,7 +28,7 @@ pub struct Answered {
     /// The intermediate answer, if the claim had to wait.
     pub queued: Option<ServerMessage>,
     /// The final answer.
-    pub word: ServerMessage,
+    pub message: ServerMessage,
 }
 
 impl Native {
@@ -51,7 +51,7 @@ impl Native {
         let heard = native.hear(until)?;
         let ServerMessage::Hello {
             cluster, server, ..
-        } = heard.word
+        } = heard.message
         else {
             return Err(io::Error::other(format!("not a first word: {heard:?}")));
         };
@@ -89,12 +89,12 @@ impl Native {
             if heard.id != id {
                 return Err(io::Error::other(format!("not asked for: {heard:?}")));
             }
-            match heard.word {
+            match heard.message {
                 ServerMessage::Decided {
                     answer: Answer::Queued { .. } | Answer::Offered { .. },
                     ..
-                } => queued = Some(heard.word),
-                word => return Ok(Answered { queued, word }),
+                } => queued = Some(heard.message),
+                message => return Ok(Answered { queued, message }),
             }
         }
     }
@@ -137,7 +137,8 @@ impl Native {
         let mut out = BytesMut::new();
         self.caller.hello(RequestId::new(1), cluster, &mut out);
         self.stream.write_all(&out)?;
-        self.hear(Instant::now() + patience).map(|heard| heard.word)
+        self.hear(Instant::now() + patience)
+            .map(|heard| heard.message)
     }
 
     /// Reads the next message of the server.

@@ -1,7 +1,7 @@
 //! The options of the commands of `tenure`.
 
+use crate::access;
 use crate::exit::Exit;
-use crate::way;
 use clap::{Args, Subcommand, ValueEnum};
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
@@ -64,12 +64,12 @@ pub(crate) struct Service {
 impl Service {
     /// Chooses the identity of this process, as which it connects to the servers.
     pub(crate) fn begin(&self) -> Result<(), Exit> {
-        way::begin(self.root.as_deref(), &self.endpoints)
+        access::begin(self.root.as_deref(), &self.endpoints)
     }
 
     /// The native endpoints of the servers: those that the user gave, or else known ones.
     pub(crate) fn endpoints(&self) -> Vec<String> {
-        way::endpoints(&self.endpoints)
+        access::endpoints(&self.endpoints)
     }
 
     /// How long to look for a server that answers.
@@ -215,7 +215,7 @@ pub(crate) struct Ls {
 
 /// The subcommands of `config`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum ConfigVerb {
+pub(crate) enum ConfigCommand {
     /// Print the configuration.
     Show(ViewArgs),
     /// Change settings of the cluster: members_min, leader_location, rights.
@@ -226,7 +226,7 @@ pub(crate) enum ConfigVerb {
 
 /// The subcommands of `member`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum MemberVerb {
+pub(crate) enum MemberCommand {
     /// List the servers.
     Ls(ViewArgs),
     /// Transfer the lead to another server.

@@ -15,9 +15,9 @@ mod tls;
 mod turns;
 mod usage;
 
+use crate::access;
 use crate::args::endpoint;
 use crate::exit::{Code, Exit};
-use crate::way;
 use clap::Args;
 use own::LocalCluster;
 use report::{RunReport, Samples};
@@ -161,8 +161,8 @@ async fn measure(bench: &Bench) -> Result<RunReport, Exit> {
         let target = Target {
             speaks,
             endpoints: resolve(&bench.endpoints).await?,
-            dialer: way::dialer().clone(),
-            api_key: ApiKey(way::api_key().unwrap_or_default()),
+            dialer: access::dialer().clone(),
+            api_key: ApiKey(access::api_key().unwrap_or_default()),
         };
         let counted = count_at(bench, target, None).await?;
         (bench.endpoints.len(), counted, None)

@@ -6,8 +6,8 @@ use crate::args::{
     ttl,
 };
 use crate::exit::Exit;
+use crate::lock_commands::{explained, not_acquired, proved, service};
 use crate::print::{self, line};
-use crate::verbs::{explained, not_acquired, proved, service};
 use clap::Args;
 use std::time::Duration;
 use tenure_client::{Ask, Client, Key, Part, Parts, Proof, TicketId};

@@ -2,13 +2,13 @@
 //! name, not by a flag.
 
 use crate::args::{
-    AcquireArgs, ConfigVerb, Explain, LockArgs, Ls, MemberVerb, ReleaseArgs, Serve, Show, WorkArgs,
-    ZoneSet,
+    AcquireArgs, ConfigCommand, Explain, LockArgs, Ls, MemberCommand, ReleaseArgs, Serve, Show,
+    WorkArgs, ZoneSet,
 };
 use crate::exit::Exit;
 use crate::{
-    bench, change, config, doctor, force, history, items, limit, lists, lock, login, manual,
-    member, push, serve, snapshot, token_key, top, user, verbs, verify, write,
+    bench, change, config, doctor, force, history, items, limit, lists, lock, lock_commands, login,
+    manual, member, push, serve, snapshot, token_key, top, user, verify, write,
 };
 use clap::{Parser, Subcommand};
 use std::process::ExitCode;
@@ -24,9 +24,9 @@ const DESCRIBED: [&str; 8] = [
     name = "tenure",
     version,
     disable_help_subcommand = true,
-    mut_subcommands = |verb| {
-        let is_described = DESCRIBED.contains(&verb.get_name());
-        verb.hide(!is_described)
+    mut_subcommands = |command| {
+        let is_described = DESCRIBED.contains(&command.get_name());
+        command.hide(!is_described)
     },
     after_help = "\
 More commands, each with its own --help:
@@ -38,7 +38,7 @@ More commands, each with its own --help:
 )]
 pub(crate) struct Cli {
     #[command(subcommand)]
-    pub(crate) verb: CliCommand,
+    pub(crate) command: CliCommand,
 }
 
 #[derive(Debug, Subcommand)]
@@ -85,7 +85,7 @@ Example:  T=$(tenure acquire deploy); …; tenure release deploy --token \"$T\""
     Doctor(doctor::Doctor),
     /// Manage limits: how many claims may hold at once for each combination of values.
     #[command(subcommand)]
-    Limit(limit::LimitVerb),
+    Limit(limit::LimitCommand),
     /// Add an item to a work queue.
     Push(push::PushArgs),
     /// Run a command for one item of a work queue after another.
@@ -102,17 +102,17 @@ Example:  T=$(tenure acquire deploy); …; tenure release deploy --token \"$T\""
     Watch(history::WatchArgs),
     /// Show and change the configuration that all servers share.
     #[command(subcommand)]
-    Config(ConfigVerb),
+    Config(ConfigCommand),
     /// List, add, change and remove the servers of the cluster.
     #[command(subcommand)]
-    Member(MemberVerb),
+    Member(MemberCommand),
     /// Save an API key and the cluster's addresses, for later commands and for curl.
     Login(login::LogIn),
     /// Delete the saved API key.
     Logout,
     /// Manage users, their API keys and their rights.
     #[command(subcommand)]
-    User(user::UserVerb),
+    User(user::UserCommand),
     /// Create a zone, or change its quotas (locks, tickets, sessions), its state or its rate limit.
     #[command(after_help = "\
 Examples:
@@ -122,7 +122,7 @@ Examples:
     Zone(ZoneSet),
     /// Save a backup of the cluster, or check one.
     #[command(subcommand)]
-    Snapshot(snapshot::SnapshotVerb),
+    Snapshot(snapshot::SnapshotCommand),
     /// Measure lock cycles per second, on temporary servers or on yours.
     Bench(bench::Bench),
     /// Make the token key that the servers of a cluster share, or replace it while they run.
@@ -133,8 +133,8 @@ Examples:
     Man(manual::Man),
 }
 
-pub(crate) fn run(verb: CliCommand) -> Result<ExitCode, Exit> {
-    match verb {
+pub(crate) fn run(command: CliCommand) -> Result<ExitCode, Exit> {
+    match command {
         CliCommand::Serve(serve) => serve::run(&serve)?,
         CliCommand::Bench(bench) => bench::run(&bench)?,
         CliCommand::TokenKey(words) => wait(token_key::token_key(&words))?,
@@ -143,9 +143,9 @@ pub(crate) fn run(verb: CliCommand) -> Result<ExitCode, Exit> {
         CliCommand::Limit(words) => wait(limit::limit(&words))?,
         CliCommand::Push(words) => wait(push::push(&words))?,
         CliCommand::Items(words) => wait(items::items(&words))?,
-        CliCommand::Acquire(words) => wait(verbs::acquire(&words))?,
-        CliCommand::Explain(words) => wait(verbs::explain(&words))?,
-        CliCommand::Release(words) => wait(verbs::release(&words))?,
+        CliCommand::Acquire(words) => wait(lock_commands::acquire(&words))?,
+        CliCommand::Explain(words) => wait(lock_commands::explain(&words))?,
+        CliCommand::Release(words) => wait(lock_commands::release(&words))?,
         CliCommand::Renew(words) => wait(change::renew(&words))?,
         CliCommand::Resize(words) => wait(change::resize(&words))?,
         CliCommand::Cancel(words) => wait(change::cancel(&words))?,
@@ -154,8 +154,8 @@ pub(crate) fn run(verb: CliCommand) -> Result<ExitCode, Exit> {
         CliCommand::Kill(words) => wait(force::kill(&words))?,
         CliCommand::Sessions(words) => wait(lists::sessions(&words))?,
         CliCommand::Queue(words) => wait(lists::queue(&words))?,
-        CliCommand::Show(words) => wait(verbs::show(&words))?,
-        CliCommand::Ls(words) => wait(verbs::ls(&words))?,
+        CliCommand::Show(words) => wait(lock_commands::show(&words))?,
+        CliCommand::Ls(words) => wait(lock_commands::ls(&words))?,
         CliCommand::Write(words) => wait(write::write(&words))?,
         CliCommand::Gate(words) => wait(verify::gate(&words))?,
         CliCommand::Verify(words) => wait(verify::verify(&words))?,
@@ -178,8 +178,8 @@ pub(crate) fn run(verb: CliCommand) -> Result<ExitCode, Exit> {
 }
 
 /// Runs a command that uses the service.
-fn wait<T>(verb: impl Future<Output = Result<T, Exit>>) -> Result<T, Exit> {
-    tenure_rt::block_on(verb)?
+fn wait<T>(command: impl Future<Output = Result<T, Exit>>) -> Result<T, Exit> {
+    tenure_rt::block_on(command)?
 }
 
 #[cfg(test)]

@@ -1,19 +1,19 @@
 //! `config` and `zone`: the configuration that all servers share.
 
-use crate::args::{ConfigVerb, Edit, Output, Service, ViewArgs, ZoneSet};
+use crate::args::{ConfigCommand, Edit, Output, Service, ViewArgs, ZoneSet};
 use crate::exit::Exit;
+use crate::lock_commands::user_name;
 use crate::print::{self, age, joined, list, word};
 use crate::table::TablePrinter;
-use crate::verbs::user_name;
 use crate::web::{self, Ask, escaped};
 use serde_json::Value;
 use tenure_core::values::may_be_secret;
 
-pub(crate) async fn config(verb: &ConfigVerb) -> Result<(), Exit> {
-    match verb {
-        ConfigVerb::Show(view) => read(view, "/v1/config", show).await,
-        ConfigVerb::History(view) => read(view, "/v1/config/history", show_history).await,
-        ConfigVerb::Set(edit) => change("PATCH", "/v1/config", edit).await,
+pub(crate) async fn config(command: &ConfigCommand) -> Result<(), Exit> {
+    match command {
+        ConfigCommand::Show(view) => read(view, "/v1/config", show).await,
+        ConfigCommand::History(view) => read(view, "/v1/config/history", show_history).await,
+        ConfigCommand::Set(edit) => change("PATCH", "/v1/config", edit).await,
     }
 }
 

@@ -55,7 +55,7 @@ enum Severity {
     #[serde(rename = "ok")]
     Good,
     /// The cluster works, but an operator should look at it.
-    Odd,
+    Warning,
     Wrong,
 }
 
@@ -75,8 +75,8 @@ impl Check {
     }
 
     /// A warning. It needs a [`Self::cause`] and a [`Self::fix`].
-    fn odd(group: &'static str, what: impl Into<String>) -> Self {
-        Self::new(Severity::Odd, group, what)
+    fn warning(group: &'static str, what: impl Into<String>) -> Self {
+        Self::new(Severity::Warning, group, what)
     }
 
     /// An error. It needs a [`Self::cause`] and a [`Self::fix`].
@@ -103,7 +103,7 @@ impl Check {
 
 /// The warning for a disk whose syncs take longer than [`SYNC_MS_MAX`].
 fn slow_disk(group: &'static str, what: String) -> Check {
-    Check::odd(group, what)
+    Check::warning(group, what)
         .cause("every change waits for the disks of a majority")
         .fix("check which other programs write to that disk (iostat -x 1); a local SSD takes less than 10 ms")
 }
@@ -118,9 +118,11 @@ pub(crate) async fn doctor(doctor: &Doctor) -> Result<(), Exit> {
         Output::Json => line(document(&checks))?,
     }
     let count = |state| checks.iter().filter(|check| check.state == state).count();
-    match (count(Severity::Wrong), count(Severity::Odd)) {
+    match (count(Severity::Wrong), count(Severity::Warning)) {
         (0, 0) => Ok(()),
-        (wrong, odd) => Err(Exit::refused(format!("errors: {wrong}, warnings: {odd}"))),
+        (errors, warnings) => Err(Exit::refused(format!(
+            "errors: {errors}, warnings: {warnings}"
+        ))),
     }
 }
 
@@ -138,7 +140,7 @@ fn table(checks: &[Check]) -> Result<(), Exit> {
         }
         let (sign, tone) = match check.state {
             Severity::Good => ("✓ ok", Tone::Good),
-            Severity::Odd => ("! warning", Tone::Odd),
+            Severity::Warning => ("! warning", Tone::Warning),
             Severity::Wrong => ("✗ wrong", Tone::Bad),
         };
         let sign = paint(&format!("{sign:<9}"), tone);

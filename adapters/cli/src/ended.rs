@@ -7,16 +7,16 @@ use tenure_core::limits::HISTORY_PAGE_MAX;
 /// How the holder lost the grant. `None` if the holder released it, perhaps without getting the
 /// answer.
 pub(crate) async fn how(client: &Client, key: Key, fence: Fence) -> Option<String> {
-    let recall = EventQuery {
+    let query = EventQuery {
         of: Scope::Lock(key),
         after: None,
         limit: HISTORY_PAGE_MAX,
     };
-    let past = match client.history(recall).await {
+    let page = match client.history(query).await {
         Ok(seen) => seen.value,
         Err(error) => return Some(format!("the reason is unknown ({error})")),
     };
-    let events = past.transitions.iter().rev();
+    let events = page.transitions.iter().rev();
     for event in events.filter(|event| event.claim == Claim::Grant(fence)) {
         let cause = event.cause.as_ref().map(print::cause);
         let cause = cause.map_or_else(String::new, |cause| format!(" by {cause}"));

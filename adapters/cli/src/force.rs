@@ -2,9 +2,9 @@
 
 use crate::args::{Output, Trial, ViewArgs, duration, name, number, session};
 use crate::exit::Exit;
+use crate::lock_commands::{explained, service, user_name, with_holders};
 use crate::print;
 use crate::shown;
-use crate::verbs::{explained, service, who, with_holders};
 use clap::Args;
 use std::time::Duration;
 use tenure_client::{Ask, Fence, Force, Key, SessionId, codes};
@@ -67,7 +67,7 @@ struct CauseArgs {
 impl CauseArgs {
     fn said(&self) -> tenure_client::Cause {
         tenure_client::Cause {
-            by: self.by.clone().unwrap_or_else(who),
+            by: self.by.clone().unwrap_or_else(user_name),
             reason: self.reason.clone(),
         }
     }

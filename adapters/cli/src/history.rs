@@ -2,9 +2,9 @@
 
 use crate::args::{Freshness, Output, ViewArgs, name, prefix};
 use crate::exit::Exit;
+use crate::lock_commands::{outlast, service};
 use crate::print::{cause, lines, millis, mode, shared, text, time, warn_if_stale};
 use crate::table::TablePrinter;
-use crate::verbs::{outlast, service};
 use bytes::Bytes;
 use clap::Args;
 use serde_json::{Value, json};
@@ -58,14 +58,14 @@ struct Of {
 /// Prints the last events, or with `--since` the first ones after that position.
 pub(crate) async fn history(history: &HistoryArgs) -> Result<(), Exit> {
     let client = service(&history.view.service)?;
-    let recall = EventQuery {
+    let query = EventQuery {
         of: history.of.scope(),
         after: history.of.since,
         limit: history.limit,
     };
     let seen = match history.freshness.stale {
-        true => client.history_stale(recall).await?,
-        false => client.history(recall).await?,
+        true => client.history_stale(query).await?,
+        false => client.history(query).await?,
     };
     warn_if_stale(&seen);
     print(&seen, &mut head(), history.view.output)?;
@@ -108,11 +108,11 @@ impl Of {
 
 /// Prints events, the oldest first.
 fn print(seen: &Seen<EventPage>, table: &mut TablePrinter<7>, output: Output) -> Result<(), Exit> {
-    let (past, now) = (&seen.value, seen.stamp);
-    if past.is_cut {
+    let (page, now) = (&seen.value, seen.stamp);
+    if page.is_cut {
         eprintln!("tenure: the server no longer has some earlier events");
     }
-    let events = past.transitions.iter();
+    let events = page.transitions.iter();
     match output {
         Output::Table => table.page(events.map(|event| row(event, now))),
         Output::Json => lines(events.map(|event| document(event, now))),

@@ -2,9 +2,9 @@
 
 use crate::args::{Output, ViewArgs, number, short_name};
 use crate::exit::Exit;
+use crate::lock_commands::service;
 use crate::pages::{ListArgs, ListRow};
 use crate::print::{age, at_most, hex, line, text, time};
-use crate::verbs::service;
 use clap::Args;
 use serde_json::{Value, json};
 use tenure_client::{Fence, ItemId, ItemState, ItemView, Key, QueueView};

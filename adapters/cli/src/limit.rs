@@ -2,10 +2,10 @@
 
 use crate::args::{Output, Service, ViewArgs, group, short_name};
 use crate::exit::Exit;
+use crate::lock_commands::service;
 use crate::pages::{ListArgs, ListRow};
 use crate::print::{holder_json, joined, line, text};
 use crate::table::TablePrinter;
-use crate::verbs::service;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use tenure_client::{Client, Error, Group, Key, LimitQuery, LimitView, Paging, codes};
@@ -20,7 +20,7 @@ const NO_VALUE: &str = "an override needs a pair with its value, such as 'repo=\
 
 /// The subcommands of `limit`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum LimitVerb {
+pub(crate) enum LimitCommand {
     /// Add a limit, or change its maximum.
     #[command(after_help = "\
 Example:
@@ -100,14 +100,14 @@ fn full_name(text: &str) -> Result<String, String> {
     Ok(names.collect::<Result<Vec<_>, _>>()?.join("/"))
 }
 
-pub(crate) async fn limit(verb: &LimitVerb) -> Result<(), Exit> {
-    match verb {
-        LimitVerb::Add {
+pub(crate) async fn limit(command: &LimitCommand) -> Result<(), Exit> {
+    match command {
+        LimitCommand::Add {
             limit,
             group,
             setting,
         } => set(limit, group, setting).await,
-        LimitVerb::Override {
+        LimitCommand::Override {
             limit,
             pairs,
             name,
@@ -119,12 +119,12 @@ pub(crate) async fn limit(verb: &LimitVerb) -> Result<(), Exit> {
             let name = name.clone().unwrap_or_else(|| name_of(pairs));
             set(&format!("{limit}/{name}"), pairs, setting).await
         }
-        LimitVerb::Ls { limit, list, view } => {
+        LimitCommand::Ls { limit, list, view } => {
             let client = service(&view.service)?;
             let read = async |paging| client.list_limits(query(limit.clone(), paging)).await;
             list.print(view.output, read).await
         }
-        LimitVerb::Rm { limit, service: at } => match service(at)?.remove_limit(limit).await? {
+        LimitCommand::Rm { limit, service: at } => match service(at)?.remove_limit(limit).await? {
             0 => line(format!("Removed {limit}.")),
             count => line(format!("Removed {limit}, and its overrides: {count}.")),
         },

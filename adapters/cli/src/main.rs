@@ -8,6 +8,7 @@ macro_rules! eprintln {
     };
 }
 
+mod access;
 mod args;
 mod bench;
 mod change;
@@ -24,6 +25,7 @@ mod items;
 mod limit;
 mod lists;
 mod lock;
+mod lock_commands;
 mod log;
 mod login;
 mod manual;
@@ -40,9 +42,7 @@ mod table;
 mod token_key;
 mod top;
 mod user;
-mod verbs;
 mod verify;
-mod way;
 mod web;
 mod write;
 
@@ -69,11 +69,11 @@ fn main() -> ExitCode {
     let has_file = matches!(last(&words).try_get_one::<PathBuf>("config"), Ok(Some(_)));
     let said = said_endpoints(&words);
     let begun = match &said {
-        Some(said) if !has_file => way::begin(root.map(PathBuf::as_path), said),
+        Some(said) if !has_file => access::begin(root.map(PathBuf::as_path), said),
         _ => Ok(()),
     };
-    let done = begun.and_then(|()| run(cli.verb));
-    ended(done, said.map(|said| way::endpoints(&said)))
+    let done = begun.and_then(|()| run(cli.command));
+    ended(done, said.map(|said| access::endpoints(&said)))
 }
 
 /// The exit status after a command. If no server answered, the message gets the reason for each

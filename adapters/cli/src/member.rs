@@ -1,12 +1,12 @@
 //! `member`: lists, adds, changes and removes the servers of the cluster.
 
-use crate::args::{Edit, MemberVerb, One, Output, Service, ViewArgs};
+use crate::access;
+use crate::args::{Edit, MemberCommand, One, Output, Service, ViewArgs};
 use crate::cluster::ClusterState;
 use crate::config::{MEMBER, ask, change, member_row, pairs, print_change, text};
 use crate::exit::Exit;
 use crate::print::{self, list};
 use crate::table::TablePrinter;
-use crate::way;
 use crate::web::{self, Ask};
 use serde_json::Value;
 use std::time::Duration;
@@ -24,29 +24,33 @@ const DRAIN_PATIENCE: Duration = Duration::from_secs(15);
 /// How often to check which server leads.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-pub(crate) async fn member(verb: &MemberVerb) -> Result<(), Exit> {
+pub(crate) async fn member(verb: &MemberCommand) -> Result<(), Exit> {
     match verb {
-        MemberVerb::Ls(view) => ls(view).await,
-        MemberVerb::Transfer { id, service } => transfer(*id, service).await,
-        MemberVerb::Set { id, edit } => change("PATCH", &format!("/v1/members/{id}"), edit).await,
-        MemberVerb::Add(edit) => add("/v1/members", edit).await,
-        MemberVerb::Replace { id, edit } => {
+        MemberCommand::Ls(view) => ls(view).await,
+        MemberCommand::Transfer { id, service } => transfer(*id, service).await,
+        MemberCommand::Set { id, edit } => {
+            change("PATCH", &format!("/v1/members/{id}"), edit).await
+        }
+        MemberCommand::Add(edit) => add("/v1/members", edit).await,
+        MemberCommand::Replace { id, edit } => {
             add(&format!("/v1/members/{id}:replace"), edit).await?;
             recommend_rotation(*id, &edit.service).await;
             Ok(())
         }
-        MemberVerb::Remove(one) => {
+        MemberCommand::Remove(one) => {
             on_one("DELETE", one, "", Vec::new()).await?;
             recommend_rotation(one.id, &one.service).await;
             Ok(())
         }
-        MemberVerb::Promote { one, quorum_only } => {
+        MemberCommand::Promote { one, quorum_only } => {
             let role = if *quorum_only { "quorum-only" } else { "voter" };
             on_one("POST", one, ":role", vec![("role", role)]).await
         }
-        MemberVerb::Demote(one) => on_one("POST", one, ":role", vec![("role", "observer")]).await,
-        MemberVerb::Approve(one) => on_one("POST", one, ":approve", Vec::new()).await,
-        MemberVerb::Drain { one, wait } => {
+        MemberCommand::Demote(one) => {
+            on_one("POST", one, ":role", vec![("role", "observer")]).await
+        }
+        MemberCommand::Approve(one) => on_one("POST", one, ":approve", Vec::new()).await,
+        MemberCommand::Drain { one, wait } => {
             on_one("POST", one, ":drain", Vec::new()).await?;
             if !wait {
                 return Ok(());
@@ -55,8 +59,8 @@ pub(crate) async fn member(verb: &MemberVerb) -> Result<(), Exit> {
             let now = leader(&one.service).await?;
             new_leader(&one.service, None, Some(one.id), now, deadline).await
         }
-        MemberVerb::Undrain(one) => on_one("POST", one, ":undrain", Vec::new()).await,
-        MemberVerb::Invite {
+        MemberCommand::Undrain(one) => on_one("POST", one, ":undrain", Vec::new()).await,
+        MemberCommand::Invite {
             settings,
             count,
             service,
@@ -74,7 +78,7 @@ pub(crate) async fn member(verb: &MemberVerb) -> Result<(), Exit> {
             }
             Ok(())
         }
-        MemberVerb::Uninvite { hash, service } => {
+        MemberCommand::Uninvite { hash, service } => {
             let form = vec![("secret_hash", hash.as_str())];
             print_change(&ask("POST", "/v1/members:uninvite", form, None, service).await?)
         }
@@ -86,7 +90,7 @@ async fn recommend_rotation(gone: u64, service: &Service) {
     let at = web::addresses(service).await.unwrap_or_default();
     for http in at {
         // Only servers with TLS have a certificate.
-        if let Ok((200, _)) = text_at(way::dialer(), &http, &Ask::get("/ca.crt")).await {
+        if let Ok((200, _)) = text_at(access::dialer(), &http, &Ask::get("/ca.crt")).await {
             eprintln!(
                 "tenure: server {gone} knew the token key: replace that, see `tenure token-key --help`"
             );
@@ -99,7 +103,7 @@ async fn recommend_rotation(gone: u64, service: &Service) {
 /// that joins it.
 async fn print_invitation(secret: &str, service: &Service) -> Result<(), Exit> {
     let invitation = Invitation::parse(secret);
-    let named = invitation.filter(|it| way::is_authority(it.authority()));
+    let named = invitation.filter(|it| access::is_authority(it.authority()));
     let Some(invitation) = named else {
         return print::line(secret);
     };

@@ -2,9 +2,9 @@
 
 use crate::args::{Output, selector};
 use crate::exit::Exit;
+use crate::lock_commands::answered;
 use crate::print::lines;
 use crate::table::TablePrinter;
-use crate::verbs::answered;
 use clap::Args;
 use serde_json::Value;
 use tenure_client::{Error, Key, Order, Paging, RowPage, Seen, Selector};

@@ -2,8 +2,8 @@
 
 use crate::args::Output;
 use crate::exit::{Code, Exit};
+use crate::lock_commands::holders;
 use crate::shown;
-use crate::verbs::holders;
 use serde_json::{Value, json};
 use std::fmt::Display;
 use std::io::{ErrorKind, IsTerminal as _, Write as _};
@@ -107,7 +107,7 @@ pub(crate) fn warn_of_stale() {
     eprintln!("tenure: this is the last state that one server knows; it may be outdated");
 }
 
-/// Prints the forecast for a request. If it would be refused, the command fails as if it had been.
+/// Prints the dry run of a request. If it would be refused, the command fails as if it had been.
 /// `limits` is a further field of the JSON.
 pub(crate) fn explained(
     explained: &Explained,
@@ -156,8 +156,8 @@ pub(crate) fn explained(
         Explained::Fail(no) => no.text.clone(),
     })?;
     for holder in by {
-        let (who, fence) = (text(&holder.holder), holder.fence);
-        line(format!("  held by   {who}   fence {fence}"))?;
+        let (holder_name, fence) = (text(&holder.holder), holder.fence);
+        line(format!("  held by   {holder_name}   fence {fence}"))?;
     }
     lines((by.len() >= BLOCKERS_SHOWN_MAX).then(|| shown::only_some(by.len())))
 }

@@ -2,8 +2,8 @@
 
 use crate::args::{Output, ViewArgs, duration, pairs, short_name};
 use crate::exit::{Code, Exit};
+use crate::lock_commands::service;
 use crate::print::line;
-use crate::verbs::service;
 use clap::{Args, ValueEnum};
 use serde_json::json;
 use std::ffi::{OsStr, OsString};

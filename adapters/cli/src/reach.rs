@@ -1,7 +1,7 @@
 //! Checks whether the given servers answer, and why not.
 
+use crate::access;
 use crate::print::joined;
-use crate::way;
 use bytes::BytesMut;
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -55,7 +55,7 @@ pub(crate) async fn first_answer(endpoints: &[String]) -> Option<Servers> {
 
 async fn ask_one(endpoint: String) -> EndpointAnswer {
     let mut is_refused = false;
-    let answer = match way::dialer().dial(&endpoint, PATIENCE).await {
+    let answer = match access::dialer().dial(&endpoint, PATIENCE).await {
         Err(error) => {
             is_refused = error.kind() == ErrorKind::ConnectionRefused;
             Err(error.to_string())
@@ -95,7 +95,7 @@ async fn wants_tls(mut stream: Stream) -> bool {
 }
 
 async fn discover_servers(endpoint: &str) -> Result<Servers, String> {
-    let options = way::of_client(Options::new([endpoint]).patience(PATIENCE));
+    let options = access::of_client(Options::new([endpoint]).patience(PATIENCE));
     let client = Client::connect(options).map_err(|error| error.to_string())?;
     let servers = client.servers().await;
     servers.map_err(|error| match error.is_no_service() {

@@ -20,7 +20,7 @@ use tenure_rt::{block_on, clock, lock, select, spawn};
 use tenure_server::notify::{Notifier, Reporter};
 use tenure_server::settings::path_in;
 use tenure_server::{
-    ClusterSource, Counting, FoundingError, HostError, Join, JoinCredential, JoinError, Server,
+    BootstrapError, ClusterSource, Counting, HostError, Join, JoinCredential, JoinError, Server,
     Settings, StartError, Status, TokenKey, messages,
 };
 
@@ -318,8 +318,8 @@ fn not_started(serve: &Serve, error: StartError) -> Exit {
         ) => Code::Config,
         StartError::Join(JoinError::Refused { .. }) => Code::NotAMember,
         StartError::Join(JoinError::NoAnswer { .. }) => Code::NoService,
-        StartError::Founding(FoundingError::Refused { refusal, .. }) => refused(*refusal),
-        StartError::Founding(FoundingError::Memory(_)) => Code::System,
+        StartError::Bootstrap(BootstrapError::Refused { refusal, .. }) => refused(*refusal),
+        StartError::Bootstrap(BootstrapError::Memory(_)) => Code::System,
         StartError::Disk(_) => Code::Stopped,
     };
     match error {

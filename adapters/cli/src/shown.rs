@@ -27,15 +27,18 @@ pub(crate) fn lines(view: &LockView) -> Vec<String> {
         lines.push(only_some(HOLDERS_SHOWN_MAX));
     }
     lines.extend(view.delays.iter().map(|lost| {
-        let (who, left) = (text(&lost.holder), time(lost.delay_ms.unwrap_or_default()));
-        format!("  lost by   {who}   fence {}   free in {left}", lost.fence)
+        let (holder_name, left) = (text(&lost.holder), time(lost.delay_ms.unwrap_or_default()));
+        format!(
+            "  lost by   {holder_name}   fence {}   free in {left}",
+            lost.fence
+        )
     }));
     lines.extend((1..).zip(&view.waiters).map(waiter_line));
     let shown = u64::try_from(view.waiters.len()).unwrap_or(u64::MAX);
     if let more @ 1.. = view.waiting.saturating_sub(shown) {
         lines.push(format!("  and {more} more waiting"));
     }
-    lines.extend(view.card.iter().flat_map(card_lines));
+    lines.extend(view.card.iter().flat_map(metadata_lines));
     lines
 }
 
@@ -93,17 +96,17 @@ fn holder_line(holder: &HolderView, is_one_of_many: bool) -> String {
 }
 
 fn waiter_line((place, waiter): (u64, &WaiterView)) -> String {
-    let (who, since) = (text(&waiter.holder), time(waiter.waiting_ms));
+    let (holder_name, since) = (text(&waiter.holder), time(waiter.waiting_ms));
     let priority = match waiter.priority {
         0 => String::new(),
         priority => format!("   priority {priority}"),
     };
     let (place, ticket) = (ordinal(place), waiter.ticket);
-    format!("  {place:<7}   {who}   waiting {since}{priority}   ticket {ticket}")
+    format!("  {place:<7}   {holder_name}   waiting {since}{priority}   ticket {ticket}")
 }
 
 /// The value, labels and taints of a lock, and its gate.
-fn card_lines(card: &CardView) -> impl Iterator<Item = String> {
+fn metadata_lines(card: &CardView) -> impl Iterator<Item = String> {
     let written = format!("  written   {}", text(&card.value));
     let mut written = written.trim_end().to_owned();
     for (name, tags) in [("labels", &card.labels), ("taints", &card.taints)] {
@@ -118,7 +121,7 @@ fn card_lines(card: &CardView) -> impl Iterator<Item = String> {
 
 /// A row of `ls`.
 pub(crate) fn row(view: &LockView) -> [String; 5] {
-    let (held, left, who) = match (&*view.holders, view.delays.first()) {
+    let (held, left, holder_name) = match (&*view.holders, view.delays.first()) {
         ([one], _) => (taken(view), one.remaining_ms, text(&one.holder)),
         ([first, others @ ..], _) => {
             let others = format!("{} and {} more", text(&first.holder), others.len());
@@ -129,7 +132,7 @@ pub(crate) fn row(view: &LockView) -> [String; 5] {
         ([], None) => ("free".to_owned(), None, String::new()),
     };
     let (name, waiting) = (view.key.to_string(), view.waiting.to_string());
-    [name, held, age(left), waiting, who]
+    [name, held, age(left), waiting, holder_name]
 }
 
 /// The output of `show -o json` and `ls -o json`.

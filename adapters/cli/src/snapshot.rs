@@ -21,7 +21,7 @@ If a majority is lost for good, stop a remaining server, and save what it has wi
 
 /// The commands of `snapshot`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum SnapshotVerb {
+pub(crate) enum SnapshotCommand {
     /// Save a backup of the running cluster, or of what one stopped server has.
     #[command(after_help = "\
 Examples:
@@ -57,10 +57,10 @@ pub(crate) struct StatusArgs {
     output: Output,
 }
 
-pub(crate) async fn snapshot(verb: &SnapshotVerb) -> Result<(), Exit> {
-    match verb {
-        SnapshotVerb::Save(args) => show(&save(args).await?, args.view.output),
-        SnapshotVerb::Status(args) => {
+pub(crate) async fn snapshot(command: &SnapshotCommand) -> Result<(), Exit> {
+    match command {
+        SnapshotCommand::Save(args) => show(&save(args).await?, args.view.output),
+        SnapshotCommand::Status(args) => {
             let backup = Backup::read(&args.file).map_err(Exit::refused)?;
             show(&backup, args.output)
         }

@@ -99,7 +99,7 @@ pub(crate) fn cut(text: &str, width: usize) -> String {
 pub(crate) enum Tone {
     Plain,
     Good,
-    Odd,
+    Warning,
     Bad,
     Head,
 }
@@ -114,7 +114,7 @@ pub(crate) fn paint(text: &str, tone: Tone) -> String {
     let painted = match tone {
         Tone::Plain => return text.to_owned(),
         Tone::Good => text.dark_green(),
-        Tone::Odd => text.dark_yellow(),
+        Tone::Warning => text.dark_yellow(),
         Tone::Bad => text.dark_red().bold(),
         Tone::Head => text.bold(),
     };

@@ -4,8 +4,8 @@
 use crate::args::Service;
 use crate::cluster::ClusterState;
 use crate::exit::{Code, Exit};
+use crate::lock_commands::service;
 use crate::print::{self, list};
-use crate::verbs::service;
 use crate::web;
 use clap::Args;
 use picture::{ClusterSample, LockRow, Picture};

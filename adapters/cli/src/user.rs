@@ -26,7 +26,7 @@ Example, a CI job that may lock deploy/* and nothing else:
 Rights: 'read LOCKS', 'lock LOCKS', 'force LOCKS' or admin. They count in the zone of --zone; '*' means all zones.
 Example, at most 100 locks that the user holds or waits for. To change the limit, allow the right again:
   tenure user allow ci 'lock deploy/*' --max-locks 100")]
-pub(crate) enum UserVerb {
+pub(crate) enum UserCommand {
     /// List the users and their rights.
     Ls(ViewArgs),
     /// Add a user, and print the API key. It cannot be shown again.
@@ -105,10 +105,10 @@ pub(crate) struct RightArgs {
     service: Service,
 }
 
-pub(crate) async fn user(verb: &UserVerb) -> Result<(), Exit> {
+pub(crate) async fn user(verb: &UserCommand) -> Result<(), Exit> {
     match verb {
-        UserVerb::Ls(view) => read(view, "/v1/users", show).await,
-        UserVerb::Add {
+        UserCommand::Ls(view) => read(view, "/v1/users", show).await,
+        UserCommand::Add {
             name,
             allow,
             admin,
@@ -120,7 +120,7 @@ pub(crate) async fn user(verb: &UserVerb) -> Result<(), Exit> {
             form.extend(allow.into_iter().flat_map(|right| given(right, service)));
             new_key("/v1/users", form, key, service).await
         }
-        UserVerb::Key {
+        UserCommand::Key {
             name,
             key,
             only,
@@ -130,10 +130,10 @@ pub(crate) async fn user(verb: &UserVerb) -> Result<(), Exit> {
             let path = format!("{}:key", address(name));
             new_key(&path, form.into_iter().collect(), key, service).await
         }
-        UserVerb::Rm { name, service } => {
+        UserCommand::Rm { name, service } => {
             print_change(&ask("DELETE", &address(name), Vec::new(), None, service).await?)
         }
-        UserVerb::Allow {
+        UserCommand::Allow {
             given,
             max_locks,
             rate,
@@ -141,7 +141,7 @@ pub(crate) async fn user(verb: &UserVerb) -> Result<(), Exit> {
             let limits = [("max_locks", max_locks), ("rate", rate)];
             change(given, "allow", &limits).await
         }
-        UserVerb::Disallow(given) => change(given, "disallow", &[]).await,
+        UserCommand::Disallow(given) => change(given, "disallow", &[]).await,
     }
 }
 

@@ -4,8 +4,8 @@
 use crate::args::{Output, Service, ViewArgs, name, number, token};
 use crate::config::text;
 use crate::exit::Exit;
+use crate::lock_commands::service;
 use crate::print::{line, word};
-use crate::verbs::service;
 use crate::web::{self, escaped};
 use clap::Args;
 use serde_json::Value;

@@ -3,7 +3,7 @@
 use crate::args::Service;
 use crate::config::text;
 use crate::exit::{Code, Exit};
-use crate::{print, reach, verbs, way};
+use crate::{access, lock_commands, print, reach};
 use serde_json::Value;
 use std::fs::File;
 use std::io::{self, Seek as _, Write as _};
@@ -35,7 +35,7 @@ pub(crate) fn in_zone(service: &Service, path: &str) -> String {
 pub(crate) async fn ask(service: &Service, ask: &Ask<'_>) -> Result<Value, Exit> {
     let until = clock::now().plus(service.patience());
     let addresses = addresses(service).await?;
-    let addresses = the_living(way::dialer(), &addresses, until).await;
+    let addresses = the_living(access::dialer(), &addresses, until).await;
     ask_first(&addresses, until, ask).await
 }
 
@@ -76,13 +76,13 @@ pub(crate) async fn download(
 ) -> Result<io::Result<()>, Exit> {
     let until = clock::now().plus(service.patience());
     let addresses = addresses(service).await?;
-    let api_key = way::api_key();
+    let api_key = access::api_key();
     let ask = Ask {
         api_key: api_key.as_deref(),
         ..Ask::get(path)
     };
     let mut failures = Vec::new();
-    for http in the_living(way::dialer(), &addresses, until).await {
+    for http in the_living(access::dialer(), &addresses, until).await {
         match download_from(&http, &ask, to).await {
             Ok(Downloaded::File(written)) => return Ok(written),
             Ok(Downloaded::Problem(status @ (429 | 500..), body)) => {
@@ -104,7 +104,7 @@ enum Downloaded {
 }
 
 async fn download_from(http: &str, ask: &Ask<'_>, to: &mut File) -> io::Result<Downloaded> {
-    let mut answer = in_time(Download::begin(way::dialer(), http, ask)).await?;
+    let mut answer = in_time(Download::begin(access::dialer(), http, ask)).await?;
     if answer.status() != 200 {
         let status = answer.status();
         return Ok(Downloaded::Problem(
@@ -132,9 +132,9 @@ async fn in_time<T>(step: impl Future<Output = io::Result<T>>) -> io::Result<T> 
 pub(crate) async fn read_config(service: &Service, path: &str) -> Result<Value, Exit> {
     let until = clock::now().plus(service.patience());
     let addresses = addresses(service).await?;
-    let addresses = the_living(way::dialer(), &addresses, until).await;
+    let addresses = the_living(access::dialer(), &addresses, until).await;
     match ask_first(&addresses, until, &Ask::get(path)).await {
-        Err(exit) if exit.code == Code::NoService && way::is_root() => {
+        Err(exit) if exit.code == Code::NoService && access::is_root() => {
             let known = get_at(&addresses, STALE_PATIENCE, &format!("{path}?stale=true")).await;
             known.inspect(|_| print::warn_of_stale()).map_err(|_| exit)
         }
@@ -148,7 +148,7 @@ pub(crate) async fn addresses(service: &Service) -> Result<Vec<String>, Exit> {
     let servers = match reach::first_answer(&endpoints).await {
         Some(servers) => servers,
         // A server may be starting, or slow.
-        None => verbs::answered(verbs::service(service)?.servers()).await?,
+        None => lock_commands::answered(lock_commands::service(service)?.servers()).await?,
     };
     let told = servers.servers.into_iter().map(|server| server.http);
     // Servers that have moved may report their old addresses until an operator corrects them.
@@ -193,8 +193,8 @@ async fn the_living(dialer: &Dialer, addresses: &[String], until: HostTime) -> V
 /// server when half of the remaining time has passed. A change does not, since it could take effect
 /// twice.
 async fn ask_first(addresses: &[String], until: HostTime, ask: &Ask<'_>) -> Result<Value, Exit> {
-    let traceparent = std::env::var(verbs::TRACEPARENT).ok();
-    let api_key = way::api_key();
+    let traceparent = std::env::var(lock_commands::TRACEPARENT).ok();
+    let api_key = access::api_key();
     let ask = &Ask {
         traceparent: traceparent.as_deref(),
         api_key: api_key.as_deref(),
@@ -208,7 +208,7 @@ async fn ask_first(addresses: &[String], until: HostTime, ask: &Ask<'_>) -> Resu
             "GET" if !is_last => left / 2,
             _ => left,
         };
-        match clock::timeout(patience, ask_at(way::dialer(), http, ask)).await {
+        match clock::timeout(patience, ask_at(access::dialer(), http, ask)).await {
             Some(Ok((200, body))) => return Ok(body),
             Some(Ok((status, body))) => {
                 let refused = refused(status, &body);

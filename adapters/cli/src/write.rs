@@ -2,8 +2,8 @@
 
 use crate::args::{Output, Service, Trial, ViewArgs, name, number, tags};
 use crate::exit::Exit;
+use crate::lock_commands::{explained, outlast, service};
 use crate::print::{hex, line, text};
-use crate::verbs::{explained, outlast, service};
 use clap::Args;
 use serde_json::json;
 use tenure_client::{Ask, Key, Leader, Tags, Version};

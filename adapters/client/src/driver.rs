@@ -33,7 +33,7 @@ use tenure_rt::{belief, clock, select, spawn};
 pub(crate) const CALLS_QUEUED_MAX: usize = 1024;
 /// The capacity of the task's command queue: the waiting calls, plus one last command of each
 /// possible guard and call, so that those always have room.
-pub(crate) const WORDS_QUEUED_MAX: usize = 2 * (HOLDS_MAX + CALLS_MAX + CALLS_QUEUED_MAX);
+pub(crate) const MESSAGES_QUEUED_MAX: usize = 2 * (HOLDS_MAX + CALLS_MAX + CALLS_QUEUED_MAX);
 /// How many commands the task takes before it sends anything.
 const BATCH_MAX: usize = 256;
 /// The state of a grant that this client does not track any more.
@@ -72,7 +72,7 @@ pub(crate) type Handle = mpsc::Sender<Infallible>;
 /// The result of a successful call.
 #[derive(Debug)]
 pub(crate) struct CallResult {
-    pub(crate) word: ServerMessage,
+    pub(crate) message: ServerMessage,
     /// The state of each grant in the answer, from this moment on.
     pub(crate) news: Vec<watch::Receiver<News>>,
 }
@@ -80,7 +80,7 @@ pub(crate) struct CallResult {
 impl CallResult {
     /// The answer of the log to a request that changes something.
     pub(crate) fn decided(self) -> Result<Answer, Error> {
-        match self.word {
+        match self.message {
             ServerMessage::Decided { answer, .. } => Ok(answer),
             _ => Err(Error::Confused),
         }
@@ -88,13 +88,13 @@ impl CallResult {
 }
 
 /// The grants that an answer contains.
-pub(crate) fn granted(word: &ServerMessage) -> &[Grant] {
-    match word {
+pub(crate) fn granted(message: &ServerMessage) -> &[Grant] {
+    match message {
         ServerMessage::Decided {
             answer: Answer::Granted(grant),
             ..
         } => std::slice::from_ref(grant),
-        ServerMessage::SessionContents { belongings, .. } => &belongings.grants,
+        ServerMessage::SessionContents { contents, .. } => &contents.grants,
         _ => &[],
     }
 }
@@ -541,7 +541,7 @@ impl Driver {
         let grants = result.as_ref().map_or(&[][..], granted);
         let fences: Vec<Fence> = grants.iter().map(|grant| grant.fence).collect();
         let news = fences.iter().map(|fence| self.news_of(*fence)).collect();
-        let reply = result.map(|word| CallResult { word, news });
+        let reply = result.map(|message| CallResult { message, news });
         if answer.send(reply).is_err() {
             for fence in fences {
                 self.release(fence); // its caller went away

@@ -205,7 +205,7 @@ impl Guard {
             token,
             slot,
             item: _,
-        } = reply.word
+        } = reply.message
         else {
             return Err(Error::Confused);
         };

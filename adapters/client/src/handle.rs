@@ -2,7 +2,7 @@
 
 use crate::driver;
 use crate::driver::{
-    CALLS_QUEUED_MAX, CallResult, DriverMessage, Handle, Shown, WORDS_QUEUED_MAX, granted,
+    CALLS_QUEUED_MAX, CallResult, DriverMessage, Handle, MESSAGES_QUEUED_MAX, Shown, granted,
 };
 use crate::election::Election;
 use crate::error::Error;
@@ -105,7 +105,7 @@ impl Client {
     pub(crate) fn start(options: Options, resumed: Option<SessionText>) -> Result<Self, Error> {
         let has_session = options.has_session();
         let key = options.settings.key.as_ref().map(PrivateKey::public);
-        let (commands, inbox) = mpsc::channel(WORDS_QUEUED_MAX);
+        let (commands, inbox) = mpsc::channel(MESSAGES_QUEUED_MAX);
         let (handle, handles) = mpsc::channel(1);
         let shown = driver::start(options, resumed, inbox, handles)?;
         let shared = HandleState {
@@ -224,7 +224,7 @@ impl Client {
     ) -> Result<Option<(Grant, Proof)>, Error> {
         let convert = proof.convert(parts, millis(wait));
         let reply = self.call(Want::Ask(Ask::Convert(convert))).await?;
-        let ServerMessage::Decided { answer, token, .. } = reply.word else {
+        let ServerMessage::Decided { answer, token, .. } = reply.message else {
             return Err(Error::Confused);
         };
         match (answer, token) {
@@ -525,7 +525,7 @@ impl Drop for PendingCall {
         let call = self.call;
         match self.answered.try_recv() {
             Ok(reply) => {
-                let grants = reply.iter().flat_map(|reply| granted(&reply.word));
+                let grants = reply.iter().flat_map(|reply| granted(&reply.message));
                 for grant in grants {
                     self.client.mention(DriverMessage::Release(grant.fence));
                 }

@@ -3,7 +3,7 @@
 use crate::error::Error;
 use crate::handle::Client;
 use crate::lock::LockRequest;
-use crate::questions::{Seen, seen};
+use crate::queries::{Seen, seen};
 use tenure_core::client::Want;
 use tenure_core::machine::answer::Answer;
 use tenure_core::machine::key::Key;

@@ -3,7 +3,7 @@
 use crate::error::Error;
 use crate::guard::Guard;
 use crate::handle::Client;
-use crate::questions::Seen;
+use crate::queries::Seen;
 use bytes::Bytes;
 use std::time::Duration;
 use tenure_core::client::{Failed, Want};
@@ -231,7 +231,7 @@ impl LockRequest {
                 item,
             },
             Some(news),
-        ) = (reply.word, reply.news.pop())
+        ) = (reply.message, reply.news.pop())
         else {
             return Err(Error::Confused);
         };

@@ -2,7 +2,7 @@
 
 use crate::error::Error;
 use crate::handle::Client;
-use crate::questions::{Seen, seen};
+use crate::queries::{Seen, seen};
 use bytes::Bytes;
 use std::time::Duration;
 use tenure_core::client::Want;

@@ -48,14 +48,14 @@ impl Client {
             let query = Query::SessionContents { session, after };
             let reply = client.call(Want::Ask(Ask::Read(query))).await?;
             let ServerMessage::SessionContents {
-                belongings,
+                contents,
                 tokens,
                 slot,
-            } = reply.word
+            } = reply.message
             else {
                 return Err(Error::Confused);
             };
-            let proved = belongings.grants.into_iter().zip(tokens);
+            let proved = contents.grants.into_iter().zip(tokens);
             for ((grant, token), news) in proved.zip(reply.news) {
                 after = grant.fence;
                 for _ in 0..grant.entered.max(1) {
@@ -63,8 +63,8 @@ impl Client {
                     guards.push(Guard::new(of, grant.clone(), token, slot, news.clone()));
                 }
             }
-            waiting.extend(belongings.waiting); // only the first page has them
-            if !belongings.more {
+            waiting.extend(contents.waiting); // only the first page has them
+            if !contents.more {
                 client.mention(DriverMessage::Back);
                 return Ok(Resumed {
                     client,

@@ -2,7 +2,7 @@
 
 use crate::error::Error;
 use crate::handle::Client;
-use crate::questions::Seen;
+use crate::queries::Seen;
 use std::fmt;
 use std::fmt::{Debug, Formatter};
 use std::pin::Pin;
@@ -61,17 +61,17 @@ impl Watching {
     pub async fn next(&mut self) -> Result<Seen<EventPage>, Error> {
         loop {
             let asked = self.asked.get_or_insert_with(|| {
-                let recall = EventQuery {
+                let query = EventQuery {
                     of: self.of.clone(),
                     after: Some(self.after),
                     limit: HISTORY_PAGE_MAX,
                 };
                 let ask = Ask::Watch(Watch {
-                    what: Watched::Locks(recall),
+                    what: Watched::Locks(query),
                     wait_ms: WAIT_MS,
                 });
                 let client = self.client.clone();
-                Box::pin(async move { client.past(ask).await })
+                Box::pin(async move { client.event_page(ask).await })
             });
             let answered = asked.await;
             self.asked = None;

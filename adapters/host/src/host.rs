@@ -39,7 +39,7 @@ const PEER_BATCH: usize = 256;
 const LEAVE_PATIENCE: Duration = Duration::from_secs(1);
 /// How long a stopping server waits after its last round, so that every connection can send its
 /// last replies.
-const LAST_WORDS: Duration = Duration::from_millis(5);
+const FLUSH_PAUSE: Duration = Duration::from_millis(5);
 /// How many requests of callers one round takes.
 const CALLER_BATCH: usize = 1024;
 
@@ -237,7 +237,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
         while !self.stopping {
             self.round()?;
             if self.may_go() {
-                clock::sleep(LAST_WORDS).await;
+                clock::sleep(FLUSH_PAUSE).await;
                 break;
             }
             // Lets other tasks run, so that every ready connection passes its input. The more

@@ -319,7 +319,7 @@ const fn refusal(reply: &Reply) -> Option<Code> {
             ..
         }
         | Reply::SessionContents {
-            belongings: Err(refusal),
+            contents: Err(refusal),
             ..
         }
         | Reply::Limits {

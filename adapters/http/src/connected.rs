@@ -133,9 +133,9 @@ async fn is_over(context: &Context, proof: &Proof, since: &mut Option<EventId>) 
         });
         let wait_ms = TTL_MS;
         match context.read(Ask::Watch(Watch { what, wait_ms })).await {
-            Ok(Reply::Events { past, .. }) => {
-                *since = Some(past.upto);
-                if past.is_cut || past.transitions.iter().any(ends) {
+            Ok(Reply::Events { page, .. }) => {
+                *since = Some(page.upto);
+                if page.is_cut || page.transitions.iter().any(ends) {
                     return;
                 }
             }

@@ -375,8 +375,8 @@ pub(crate) fn refused(answer: Answer, slot: Slot) -> Problem {
 pub(crate) fn unexpected(reply: Reply) -> Problem {
     match reply {
         Reply::Failed(failure) => Problem::failed(&failure),
-        Reply::DryRun { forecast, slot, .. } => {
-            Problem::Explained(Box::new(explain::forecast(forecast, &[], slot)))
+        Reply::DryRun { outcome, slot, .. } => {
+            Problem::Explained(Box::new(explain::dry_run(outcome, &[], slot)))
         }
         reply => {
             tracing::error!(?reply, "the node's answer does not match the request");

@@ -20,7 +20,7 @@ pub(crate) struct Cursors(String);
 impl Cursors {
     /// The cursors of the list that this request asks for.
     pub(crate) fn of(zone: String, head: &Parts, body: &[u8]) -> Result<Self, Problem> {
-        let mut question = vec![zone, head.uri.path().to_owned()];
+        let mut query = vec![zone, head.uri.path().to_owned()];
         fields::each(head, body, |name, value| {
             // These fields may differ from page to page.
             if !["cursor", "limit", "stale"].contains(&name) && !value.is_null() {
@@ -28,12 +28,12 @@ impl Cursors {
                     Some(json) => json.get().into(),
                     None => value.text("query")?,
                 };
-                question.push(format!("{name}={text}"));
+                query.push(format!("{name}={text}"));
             }
             Ok(())
         })?;
-        question[2..].sort_unstable();
-        let mark = hash64(question.join("\0").as_bytes()) >> 32;
+        query[2..].sort_unstable();
+        let mark = hash64(query.join("\0").as_bytes()) >> 32;
         Ok(Self(format!("{mark:08x}-")))
     }
 

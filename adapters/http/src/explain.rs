@@ -16,7 +16,7 @@ use tenure_core::node::input::Ask;
 use tenure_core::query::{DryRun, LimitView};
 use tenure_core::wire::codes;
 
-const WISH: &str = "explain=true";
+const FLAG: &str = "explain=true";
 
 /// Removes `explain=true` from the address of a request that changes something. Returns whether it
 /// was there.
@@ -24,7 +24,7 @@ pub(crate) fn take_flag(head: &mut Parts) -> bool {
     let Some(query) = head.uri.query().filter(|_| head.method != Method::GET) else {
         return false;
     };
-    let others: Vec<&str> = query.split('&').filter(|pair| *pair != WISH).collect();
+    let others: Vec<&str> = query.split('&').filter(|pair| *pair != FLAG).collect();
     if others.len() == query.split('&').count() {
         return false;
     }
@@ -71,8 +71,8 @@ documents! {
 }
 
 /// The result that a request would have. `limits` are those that apply to a claim.
-pub(crate) fn forecast(forecast: DryRun, limits: &[LimitView], slot: Slot) -> Response {
-    let (would, position, refusal, by) = match forecast {
+pub(crate) fn dry_run(outcome: DryRun, limits: &[LimitView], slot: Slot) -> Response {
+    let (would, position, refusal, by) = match outcome {
         DryRun::Get(_) => ("get", None, None, Vec::new()),
         DryRun::Wait { position, by } => ("wait", Some(position), None, by),
         DryRun::Do { ends } => ("do", None, None, ends),

@@ -23,7 +23,7 @@ pub(crate) type Answered = Result<Response, Problem>;
 pub(crate) enum Problem {
     /// It was refused, or failed.
     Said(Box<Document>),
-    /// It was only to be explained, and this is the forecast.
+    /// It was only to be explained, and this is the dry run.
     Explained(Box<Response>),
 }
 

@@ -37,7 +37,7 @@ const BRIEF_CONNECTIONS_MAX: usize = 64;
 /// How long such a connection may take.
 const BRIEF_PATIENCE: Duration = Duration::from_secs(5);
 /// The time for the last answers to leave when the server stops. They no longer wait for a disk.
-const LAST_WORD_PAUSE: Duration = Duration::from_millis(50);
+const LINGER_PAUSE: Duration = Duration::from_millis(50);
 
 /// Why HTTP cannot be served.
 #[derive(Debug, thiserror::Error)]
@@ -159,7 +159,7 @@ pub async fn serve(listener: Listener, served: Served) -> Result<(), ServeError>
             drop(place);
         }));
     }
-    clock::sleep(LAST_WORD_PAUSE).await;
+    clock::sleep(LINGER_PAUSE).await;
     Ok(())
 }
 

@@ -145,28 +145,28 @@ fn two_sides_that_both_have_much_to_say_do_not_wait_for_each_other() {
 fn what_is_said_leaves_at_once_and_the_rest_is_left_to_the_task() {
     block_on(async {
         let (a, mut b) = pair().await;
-        let (speaker, mut hearer) = duplex::split(a, limits(16 << 20));
-        assert!(speaker.say(|out| out.extend_from_slice(b"hello")));
-        speaker.flush();
+        let (writer, mut reader) = duplex::split(a, limits(16 << 20));
+        assert!(writer.say(|out| out.extend_from_slice(b"hello")));
+        writer.flush();
         // The reading end has not been polled, so the writer used the socket itself.
         let mut input = BytesMut::new();
         assert_eq!(b.read(&mut input).await.expect("it came"), 5);
 
         let much = vec![7; 16 << 20];
-        assert!(speaker.say(|out| out.extend_from_slice(&much)));
-        speaker.flush();
-        let task = spawn(async move { hearer.read(&mut BytesMut::new()).await });
+        assert!(writer.say(|out| out.extend_from_slice(&much)));
+        writer.flush();
+        let task = spawn(async move { reader.read(&mut BytesMut::new()).await });
         let mut read = 0;
         while read < much.len() {
             input.clear();
             read += b.read(&mut input).await.expect("the rest comes");
         }
         assert_eq!(read, much.len());
-        speaker.hang_up();
+        writer.hang_up();
         let end = task.await.expect("the task lives");
         let kind = end.map_err(|error| error.kind());
         assert_eq!(kind, Err(std::io::ErrorKind::ConnectionAborted));
-        assert!(!speaker.say(|_| ()), "the connection is over");
+        assert!(!writer.say(|_| ()), "the connection is over");
     })
     .expect("the runtime starts");
 }
@@ -175,9 +175,9 @@ fn what_is_said_leaves_at_once_and_the_rest_is_left_to_the_task() {
 fn a_speaker_that_is_not_heard_is_stopped_at_its_limit() {
     block_on(async {
         let (a, _b) = pair().await;
-        let (speaker, _hearer) = duplex::split(a, limits(1000));
+        let (writer, _hearer) = duplex::split(a, limits(1000));
         let mut said = 0;
-        while speaker.say(|out| out.extend_from_slice(&[0; 100])) {
+        while writer.say(|out| out.extend_from_slice(&[0; 100])) {
             said += 100;
             assert!(said <= 1100, "the limit is {said}");
         }
@@ -194,18 +194,18 @@ fn a_peer_that_does_not_read_is_not_read_from() {
             output_bytes_max: 64 << 20,
             deaf_above_bytes: Some(1 << 20),
         };
-        let (speaker, mut hearer) = duplex::split(a, deaf);
+        let (writer, mut reader) = duplex::split(a, deaf);
         let much = 32 << 20;
-        assert!(speaker.say(|out| out.resize(much, 1)));
-        speaker.flush();
+        assert!(writer.say(|out| out.resize(much, 1)));
+        writer.flush();
         b.write_all(&mut BytesMut::from(&b"more!"[..]))
             .await
             .expect("it fits");
         let mut input = BytesMut::new();
         let limit = Duration::from_millis(50);
-        let heard = clock::timeout(limit, hearer.read(&mut input)).await;
+        let heard = clock::timeout(limit, reader.read(&mut input)).await;
         assert!(heard.is_none() && input.is_empty());
-        let task = spawn(async move { hearer.read(&mut input).await });
+        let task = spawn(async move { reader.read(&mut input).await });
         let (mut taken, mut read) = (BytesMut::new(), 0);
         while read < much {
             taken.clear();

@@ -22,7 +22,7 @@ pub use outside::OutsideError;
 pub(crate) use session::TlsStream;
 
 use authority::RenewingCertificate;
-use caller::Judge;
+use caller::CertificateChecker;
 use rustls::client::{ResolvesClientCert, Resumption, WantsClientCert};
 use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
@@ -126,7 +126,7 @@ pub enum Port {
 #[derive(Clone)]
 pub struct TlsAcceptor {
     config: Arc<ServerConfig>,
-    judge: Judge,
+    checker: CertificateChecker,
     port: Port,
 }
 
@@ -155,7 +155,7 @@ impl TlsAcceptor {
         }
         Self {
             config: Arc::new(config),
-            judge: Judge {
+            checker: CertificateChecker {
                 authorities,
                 given: given.clone(),
             },
@@ -177,7 +177,7 @@ pub struct Connector {
     config: Arc<ClientConfig>,
     /// Checks the certificates of servers again while connections are open. Only members of the
     /// cluster do so, because others do not learn when a token key is dropped.
-    judge: Option<Judge>,
+    checker: Option<CertificateChecker>,
     /// The name that the certificate must have, if the other side is no server of a cluster.
     host: Option<ServerName<'static>>,
 }
@@ -206,7 +206,7 @@ impl Connector {
         let config = Self::to(Believed::Own(authorities.clone()));
         let given = Given::default();
         Self {
-            judge: Some(Judge { authorities, given }),
+            checker: Some(CertificateChecker { authorities, given }),
             ..Self::of(config.with_client_cert_resolver(Arc::new(me.clone())))
         }
     }
@@ -249,7 +249,7 @@ impl Connector {
         config.resumption = Resumption::disabled();
         Self {
             config: Arc::new(config),
-            judge: None,
+            checker: None,
             host: None,
         }
     }

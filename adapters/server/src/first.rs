@@ -5,7 +5,7 @@
 //! `--dev` must say it.
 
 use crate::backup::Backup;
-use crate::founding_file;
+use crate::bootstrap_file;
 use crate::join;
 use crate::key::{self, TokenKeyError};
 use crate::members_file;
@@ -41,7 +41,7 @@ pub(crate) async fn owner(
 ) -> Result<Owner, StartError> {
     let dir = &settings.data;
     if let Some(owner) = Disk::owner(dir)? {
-        founding_file::remove(dir);
+        bootstrap_file::remove(dir);
         return match &settings.origin {
             ClusterSource::Bootstrap(_) => Err(StartError::NotEmpty(dir.clone())),
             ClusterSource::Restore(_) => Err(StartError::RestoreOver(dir.clone())),
@@ -93,7 +93,7 @@ pub(crate) async fn owner(
     let identity = owner.identity(incarnation);
     let (config, options) = (genesis.encode(), DiskOptions::default());
     Disk::format_with(dir, identity, config, restored.as_mut(), &options)?;
-    founding_file::remove(dir);
+    bootstrap_file::remove(dir);
     Ok(owner)
 }
 
@@ -127,12 +127,12 @@ async fn found_together(
     let dir = &settings.data;
     std::fs::create_dir_all(dir)?;
     let lock = DirectoryLock::take(dir)?;
-    let kept = founding_file::load(dir)?;
-    let founding = Bootstrap::begin(config.clone(), kept, draw()?)?;
-    let incarnation = founding.record().incarnation;
-    let keep = |record: &_| founding_file::keep(dir, record);
+    let kept = bootstrap_file::load(dir)?;
+    let bootstrap = Bootstrap::begin(config.clone(), kept, draw()?)?;
+    let incarnation = bootstrap.record().incarnation;
+    let keep = |record: &_| bootstrap_file::keep(dir, record);
     let founders = select! { biased;
-        founders = tenure_tcp::found((lobby.for_peers, lobby.dialer), founding, keep, lobby.waits) => founders?,
+        founders = tenure_tcp::found((lobby.for_peers, lobby.dialer), bootstrap, keep, lobby.waits) => founders?,
         never = native::turn_away(lobby.for_clients, lobby.waits.subscribe()) => match never {},
     };
     // Store this before the data directory belongs to a cluster, because it decides later which

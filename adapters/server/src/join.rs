@@ -211,7 +211,7 @@ fn read(body: &Value) -> Option<Joined> {
     let shared = |field: &str| Shared::parse(&bytes(body[field].as_str()?)?).ok();
     let (genesis, config) = (shared("genesis")?, shared("config")?);
     let node = NodeId::new(body["id"].as_u64()?);
-    let is_later = config.judge(genesis.mark()) == ConfigRelation::Behind;
+    let is_later = config.relation_of(genesis.mark()) == ConfigRelation::Behind;
     let is_one = config.cluster() == genesis.cluster() && config.member(node).is_some();
     let token_key = body["token_key"].as_str();
     (is_later && is_one).then_some(Joined {

@@ -2,10 +2,10 @@
 
 pub mod backup;
 mod boot;
+mod bootstrap_file;
 mod files;
 mod find;
 mod first;
-mod founding_file;
 mod given;
 mod join;
 pub mod key;
@@ -29,4 +29,4 @@ pub use settings::{ClusterSource, Join, JoinCredential, Settings, SettingsError,
 pub use tenure_disk::{Counters, Counting};
 pub use tenure_host::{HostError, Status};
 pub use tenure_http::ask;
-pub use tenure_tcp::FoundingError;
+pub use tenure_tcp::BootstrapError;

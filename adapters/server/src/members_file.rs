@@ -32,7 +32,7 @@ const PEERS: &str = "peers";
 pub(crate) fn load(dir: &Path, genesis: &Shared) -> Option<Shared> {
     let found = last(dir)?;
     let is_ours = found.cluster() == genesis.cluster();
-    (is_ours && found.judge(genesis.mark()) == ConfigRelation::Behind).then_some(found)
+    (is_ours && found.relation_of(genesis.mark()) == ConfigRelation::Behind).then_some(found)
 }
 
 /// The latest known configuration in this data directory.

@@ -23,7 +23,7 @@ use tenure_rt::sync::watch;
 use webhook::Poster;
 
 /// How long the last messages may delay the end of the process.
-const LAST_WORD_PATIENCE: Duration = Duration::from_secs(2);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The threads that tell other programs. When this is dropped, they tell that the server stops.
 pub struct Notifier {
@@ -94,7 +94,7 @@ impl Drop for Notifier {
     fn drop(&mut self) {
         self.reporter.stops();
         self.running = None;
-        if self.ended.recv_timeout(LAST_WORD_PATIENCE) == Err(mpsc::RecvTimeoutError::Timeout) {
+        if self.ended.recv_timeout(CLOSE_TIMEOUT) == Err(mpsc::RecvTimeoutError::Timeout) {
             tracing::debug!("the last notification was not delivered in time");
         }
     }

@@ -12,7 +12,7 @@ use tenure_rt::tls::TlsAcceptor;
 use tenure_rt::{block_on, clock, select, spawn};
 
 /// How long clients may take to receive their last answers when the server stops.
-const LAST_WORD_PATIENCE: Duration = Duration::from_secs(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The work of the HTTP thread when the server is ready.
 type HttpTasks = (Served, Rotation);
@@ -91,7 +91,7 @@ impl Web {
 impl Serving {
     /// After the node has stopped, waits until all waiting clients have their answers.
     pub(crate) async fn end(self) {
-        let ended = clock::timeout(LAST_WORD_PATIENCE, self.0);
+        let ended = clock::timeout(CLOSE_TIMEOUT, self.0);
         if ended.await.is_none() {
             tracing::debug!("some HTTP clients were not told that the server stops");
         }

@@ -35,7 +35,7 @@ const REPEAT_AFTER: Duration = Duration::from_secs(30);
 
 /// Why this server does not found a cluster.
 #[derive(Debug, thiserror::Error)]
-pub enum FoundingError {
+pub enum BootstrapError {
     /// The cluster exists already, and will never accept this server in its current state.
     #[error("server {node} at {address} refuses server {me}: {refusal}")]
     Refused {
@@ -59,17 +59,17 @@ pub enum FoundingError {
 ///
 /// # Errors
 ///
-/// See [`FoundingError`].
+/// See [`BootstrapError`].
 pub async fn found(
     (listener, dialer): (&Listener, Dialer),
-    founding: Bootstrap,
+    bootstrap: Bootstrap,
     mut keep: impl FnMut(&BootstrapRecord) -> io::Result<()>,
     waits: &watch::Sender<String>,
-) -> Result<Founders, FoundingError> {
+) -> Result<Founders, BootstrapError> {
     // The record must be durable before the first message.
-    keep(founding.record())?;
-    let shared = Arc::new(FoundingState {
-        founding: Mutex::new(founding),
+    keep(bootstrap.record())?;
+    let shared = Arc::new(BootstrapState {
+        bootstrap: Mutex::new(bootstrap),
         heard: Mutex::default(),
         dialer,
         news: Notify::new(),
@@ -82,7 +82,7 @@ pub async fn found(
 
 /// The results of asking all other servers once. Servers that did not answer are missing.
 #[derive(Default)]
-struct FoundingPoll {
+struct BootstrapPoll {
     answers: BTreeMap<NodeId, BootstrapMessage>,
     /// Servers at a member's address that refuse this one, with the reason.
     refusals: BTreeMap<NodeId, String>,
@@ -106,8 +106,8 @@ const fn is_final(refusal: &HelloRefusal) -> bool {
     }
 }
 
-struct FoundingState {
-    founding: Mutex<Bootstrap>,
+struct BootstrapState {
+    bootstrap: Mutex<Bootstrap>,
     /// The state of each member when it last asked this server.
     heard: Mutex<BTreeMap<NodeId, (Incarnation, BootstrapStage)>>,
     dialer: Dialer,
@@ -115,13 +115,13 @@ struct FoundingState {
     news: Notify,
 }
 
-impl FoundingState {
+impl BootstrapState {
     /// Asks all members, round by round, until all agree.
     async fn seek(
         &self,
         keep: &mut impl FnMut(&BootstrapRecord) -> io::Result<()>,
         waits: &watch::Sender<String>,
-    ) -> Result<Founders, FoundingError> {
+    ) -> Result<Founders, BootstrapError> {
         let mut teller = WaitReporter {
             waits,
             began: clock::now(),
@@ -129,16 +129,16 @@ impl FoundingState {
         };
         let mut backoff = BACKOFF_MIN;
         loop {
-            let FoundingPoll { answers, refusals } = self.ask_all().await?;
-            let step = lock(&self.founding).judge(&answers);
+            let BootstrapPoll { answers, refusals } = self.ask_all().await?;
+            let step = lock(&self.bootstrap).judge(&answers);
             match step {
                 BootstrapStep::Keep(record) => {
                     keep(&record)?;
-                    lock(&self.founding).kept(record);
+                    lock(&self.bootstrap).kept(record);
                 }
                 BootstrapStep::Found(founders) => return Ok(founders),
                 BootstrapStep::Wait(obstacles) => {
-                    let config = lock(&self.founding).config().clone();
+                    let config = lock(&self.bootstrap).config().clone();
                     teller.tell(&awaited_servers(&config, &obstacles, &refusals));
                     backoff = select! { biased;
                         () = self.news.notified() => {
@@ -153,26 +153,26 @@ impl FoundingState {
     }
 
     /// Asks every other member once.
-    async fn ask_all(&self) -> Result<FoundingPoll, FoundingError> {
-        let founding = lock(&self.founding).clone();
-        let config = founding.config();
+    async fn ask_all(&self) -> Result<BootstrapPoll, BootstrapError> {
+        let bootstrap = lock(&self.bootstrap).clone();
+        let config = bootstrap.config();
         let ask = |peer| {
             let member = config.shared().member(peer);
             let address = member.map_or_else(String::new, |member| member.peer.clone());
-            let question = founding.word(peer);
-            let asking = ask(self.dialer.clone(), address.clone(), question);
+            let request = bootstrap.message(peer);
+            let asking = ask(self.dialer.clone(), address.clone(), request);
             (peer, address, spawn(asking))
         };
         let asked: Vec<_> = config.peers().map(ask).collect();
-        let mut round = FoundingPoll::default();
+        let mut round = BootstrapPoll::default();
         for (node, address, asking) in asked {
             match asking.await {
-                Ok(Ok(word)) => {
-                    lock(&self.founding).hear(&word);
-                    round.answers.insert(node, word);
+                Ok(Ok(message)) => {
+                    lock(&self.bootstrap).hear(&message);
+                    round.answers.insert(node, message);
                 }
                 Ok(Err(LinkError::Unwelcome { refusal, .. })) if is_final(&refusal) => {
-                    return Err(FoundingError::Refused {
+                    return Err(BootstrapError::Refused {
                         me: config.me(),
                         node,
                         address,
@@ -218,14 +218,14 @@ impl FoundingState {
             // The caller has a cluster already. If this server belongs to it, the next question
             // will show that.
             First::Hello(_) => self.news.notify_one(),
-            First::Founding(question) => {
+            First::Bootstrap(request) => {
                 let ours = {
-                    let mut founding = lock(&self.founding);
-                    founding.hear(&question);
-                    founding.word(question.node)
+                    let mut bootstrap = lock(&self.bootstrap);
+                    bootstrap.hear(&request);
+                    bootstrap.message(request.node)
                 };
-                link::say_founding(&mut stream, ours).await?;
-                if self.is_news(question) {
+                link::send_bootstrap(&mut stream, ours).await?;
+                if self.is_news(request) {
                     self.news.notify_one();
                 }
             }
@@ -234,26 +234,26 @@ impl FoundingState {
     }
 
     /// Whether the state of a member has changed since it last asked.
-    fn is_news(&self, word: BootstrapMessage) -> bool {
-        let is_member = lock(&self.founding)
+    fn is_news(&self, message: BootstrapMessage) -> bool {
+        let is_member = lock(&self.bootstrap)
             .config()
             .peers()
-            .any(|peer| peer == word.node);
-        let now = (word.incarnation, word.stage);
-        is_member && lock(&self.heard).insert(word.node, now.clone()) != Some(now)
+            .any(|peer| peer == message.node);
+        let now = (message.incarnation, message.stage);
+        is_member && lock(&self.heard).insert(message.node, now.clone()) != Some(now)
     }
 }
 
 async fn ask(
     dialer: Dialer,
     address: String,
-    question: BootstrapMessage,
+    request: BootstrapMessage,
 ) -> Result<BootstrapMessage, LinkError> {
     let mut stream = link::dial(&dialer, &address).await?;
-    link::say_founding(&mut stream, question).await?;
+    link::send_bootstrap(&mut stream, request).await?;
     let mut input = BytesMut::new();
     match link::hear_first(&mut stream, &mut input).await? {
-        First::Founding(word) => Ok(word),
+        First::Bootstrap(message) => Ok(message),
         First::Hello(_) => Err(LinkError::Order),
     }
 }

@@ -10,7 +10,7 @@ pub mod mesh;
 pub mod native;
 mod unidentified;
 
-pub use bootstrap::{FoundingError, found};
+pub use bootstrap::{BootstrapError, found};
 pub use mesh::{Contacts, Finder, Mesh, StorePeers};
 
 #[cfg(test)]

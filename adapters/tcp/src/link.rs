@@ -74,11 +74,16 @@ pub(crate) async fn say(
 }
 
 /// Sends a question or an answer of a server that founds a cluster.
-pub(crate) async fn say_founding(
+pub(crate) async fn send_bootstrap(
     stream: &mut Stream,
-    word: BootstrapMessage,
+    message: BootstrapMessage,
 ) -> Result<(), LinkError> {
-    say(stream, &peer::founding_header(&word), &Body::Founding(word)).await
+    say(
+        stream,
+        &peer::bootstrap_header(&message),
+        &Body::Bootstrap(message),
+    )
+    .await
 }
 
 /// Connects to a peer. The name is resolved each time, because its addresses may change.
@@ -91,7 +96,7 @@ pub(crate) enum First {
     /// The hello of a server that has a cluster.
     Hello(peer::Hello),
     /// The question of a server that wants to found a cluster, or the answer to such a question.
-    Founding(BootstrapMessage),
+    Bootstrap(BootstrapMessage),
 }
 
 /// Receives the first frame. The data after it remains in `input`.
@@ -113,7 +118,7 @@ pub(crate) async fn hear_first(
     let Frame { header: by, body } = frame.await.ok_or(LinkError::Silent)??;
     match body {
         Body::Hello(hello) => Ok(First::Hello(hello)),
-        Body::Founding(word) => Ok(First::Founding(word)),
+        Body::Bootstrap(message) => Ok(First::Bootstrap(message)),
         Body::Refused(refusal) => Err(LinkError::Unwelcome { by, refusal }),
         Body::Message(_) => Err(LinkError::Order),
     }
@@ -121,7 +126,7 @@ pub(crate) async fn hear_first(
 
 /// Receives the next message after the peer's `hello`. The data after it remains in `input`.
 pub(crate) async fn hear_message(
-    hearer: &mut ReadEnd,
+    reader: &mut ReadEnd,
     input: &mut BytesMut,
     hello: &peer::Hello,
 ) -> Result<Message, LinkError> {
@@ -131,10 +136,10 @@ pub(crate) async fn hear_message(
             return match body {
                 Body::Message(message) => Ok(message),
                 Body::Refused(refusal) => Err(LinkError::Unwelcome { by, refusal }),
-                Body::Hello(_) | Body::Founding(_) => Err(LinkError::Order),
+                Body::Hello(_) | Body::Bootstrap(_) => Err(LinkError::Order),
             };
         }
-        let read = clock::timeout(SILENCE_MAX, hearer.read(input));
+        let read = clock::timeout(SILENCE_MAX, reader.read(input));
         if read.await.ok_or(LinkError::Silent)?? == 0 {
             return Err(LinkError::Closed);
         }

@@ -99,7 +99,7 @@ struct PeerLink {
     generation: u64,
     /// The header of every frame on this connection. It repeats what this server's hello said.
     header: Header,
-    speaker: WriteEnd,
+    writer: WriteEnd,
 }
 
 /// A connection after both hellos.
@@ -175,7 +175,7 @@ impl Peers for Mesh {
         // A message that does not fit is dropped, as a network would do. The core repeats every
         // message that matters.
         let put = |out: &mut _| link::put(&peer::encode_message(&link.header, message), out);
-        if link.speaker.say(put) && !self.touched.contains(&to) {
+        if link.writer.say(put) && !self.touched.contains(&to) {
             self.touched.push(to);
         }
     }
@@ -184,7 +184,7 @@ impl Peers for Mesh {
         let links = lock(&self.shared.links);
         for peer in self.touched.drain(..) {
             if let Some(link) = links.get(&peer) {
-                link.speaker.flush();
+                link.writer.flush();
             }
         }
     }
@@ -232,17 +232,17 @@ impl MeshState {
         let config = self.published.now();
         for (peer, link) in &*lock(&self.links) {
             if !config.may_be_peer(*peer) {
-                link.speaker.hang_up();
+                link.writer.hang_up();
             }
         }
     }
 
     /// Accepts connections forever.
     async fn take(self: Arc<Self>, listener: Listener) {
-        let mut strangers = UnidentifiedConnections::default();
+        let mut unidentified = UnidentifiedConnections::default();
         loop {
             let (incoming, from) = listener.accept().await;
-            let (place, was_full) = strangers.admit();
+            let (place, was_full) = unidentified.admit();
             if was_full {
                 self.sender.refused().count(ConnectionRefusal::PeersFull);
                 tracing::warn!(%from, "too many connections have not sent a hello: closing the oldest");
@@ -272,9 +272,9 @@ impl MeshState {
         let heard = link::hear_first(&mut stream, &mut input).await;
         let hello = match heard.map_err(|error| (None, error))? {
             First::Hello(hello) => hello,
-            First::Founding(word) => {
-                let ended = self.answer_founder(&mut stream, &word).await;
-                return Err((Some(word.node), ended));
+            First::Bootstrap(message) => {
+                let ended = self.answer_founder(&mut stream, &message).await;
+                return Err((Some(message.node), ended));
             }
         };
         let known = |error| (Some(hello.node), error);
@@ -284,12 +284,12 @@ impl MeshState {
             let admitted = admitted.map_err(|error| known(error.into()))?;
             (admitted, admission.handshake.hello(hello.node))
         };
-        let word = match admitted {
+        let message = match admitted {
             Ok(()) => Body::Hello(ours),
             Err(refusal) => Body::Refused(refusal),
         };
         let header = ours.header();
-        let said = link::say(&mut stream, &header, &word).await;
+        let said = link::say(&mut stream, &header, &message).await;
         said.map_err(known)?;
         admitted.map_err(|refusal| known(LinkError::Refused(refusal)))?;
         Ok(Met {
@@ -301,15 +301,15 @@ impl MeshState {
     }
 
     /// Answers a server that wants to found the cluster. Returns how the connection ended.
-    async fn answer_founder(&self, stream: &mut Stream, word: &BootstrapMessage) -> LinkError {
+    async fn answer_founder(&self, stream: &mut Stream, message: &BootstrapMessage) -> LinkError {
         let (answer, ours) = {
             let admission = self.admission();
-            let answer = admission.handshake.answer_founder(word);
+            let answer = admission.handshake.answer_founder(message);
             (answer, admission.handshake.header())
         };
         match answer {
             Ok(ours) => {
-                let said = link::say_founding(stream, ours).await;
+                let said = link::send_bootstrap(stream, ours).await;
                 said.err().unwrap_or(LinkError::Closed)
             }
             Err(refusal) => {
@@ -418,12 +418,12 @@ impl MeshState {
     async fn run(&self, met: Met) -> LinkError {
         let (hello, caller) = (met.hello, met.stream.caller().clone());
         let peer = hello.node;
-        let (speaker, mut hearer) = duplex::split(met.stream, LIMITS);
-        let generation = self.link_up(peer, met.header, speaker);
+        let (writer, mut reader) = duplex::split(met.stream, LIMITS);
+        let generation = self.link_up(peer, met.header, writer);
         let heard = async {
             self.sender.link(peer, true).await?;
             select! { biased;
-                heard = self.hear(hello, &mut hearer, met.input) => heard,
+                heard = self.hear(hello, &mut reader, met.input) => heard,
                 () = self.loses_proof(peer, &caller) => Err(LinkError::Unproved),
             }
         };
@@ -453,30 +453,30 @@ impl MeshState {
     async fn hear(
         &self,
         hello: Hello,
-        hearer: &mut ReadEnd,
+        reader: &mut ReadEnd,
         mut input: BytesMut,
     ) -> Result<Infallible, LinkError> {
         let peer = hello.node;
         tracing::info!(%peer, "connected");
         lock(&self.refusals).forget(peer);
         loop {
-            let message = link::hear_message(hearer, &mut input, &hello).await?;
+            let message = link::hear_message(reader, &mut input, &hello).await?;
             self.sender.said(peer, hello.boot, message).await?;
         }
     }
 
     /// The latest connection to a peer replaces the previous one. The peer has opened it, and knows
     /// better whether the previous one still works.
-    fn link_up(&self, peer: NodeId, header: Header, speaker: WriteEnd) -> u64 {
+    fn link_up(&self, peer: NodeId, header: Header, writer: WriteEnd) -> u64 {
         let mut links = lock(&self.links);
         let generation = links.get(&peer).map_or(1, |link| link.generation + 1);
         let link = PeerLink {
             generation,
             header,
-            speaker,
+            writer,
         };
         if let Some(old) = links.insert(peer, link) {
-            old.speaker.hang_up();
+            old.writer.hang_up();
         }
         generation
     }

@@ -32,7 +32,7 @@ const LIMITS: OutputLimits = OutputLimits {
 /// How long a client at a port with TLS may take to authenticate.
 const PROOF_PATIENCE: Duration = Duration::from_secs(10);
 /// How long a client that sent invalid data may take to read the error.
-const LAST_WORD_PATIENCE: Duration = Duration::from_secs(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Serves native clients forever, up to the maximum of `places`. While this server only votes, it
 /// closes all connections.
@@ -121,19 +121,19 @@ enum CloseReason {
 /// The state of a connection that the reading task and the node's replies share.
 #[derive(Clone)]
 struct NativeConnection {
-    edge: Arc<Mutex<ServerConnection>>,
+    connection: Arc<Mutex<ServerConnection>>,
     config: Published,
-    speaker: WriteEnd,
+    writer: WriteEnd,
 }
 
 impl NativeConnection {
     fn reply(&self, request: u64, reply: &Reply) {
-        let mut edge = lock(&self.edge);
+        let mut connection = lock(&self.connection);
         let answer = |out: &mut BytesMut| {
-            edge.reply(&self.config.now(), request, reply, out);
+            connection.reply(&self.config.now(), request, reply, out);
         };
-        if !self.speaker.say(answer) {
-            self.speaker.hang_up();
+        if !self.writer.say(answer) {
+            self.writer.hang_up();
         }
     }
 }
@@ -144,7 +144,7 @@ impl Replies for NativeConnection {
     }
 
     fn flush(&mut self) {
-        self.speaker.flush();
+        self.writer.flush();
     }
 }
 
@@ -162,21 +162,21 @@ async fn connection(
     if user == User::Root {
         tracing::info!(target: "audit", user = "root", %from, "an operator with the token key connected");
     }
-    let (speaker, mut hearer) = duplex::split(stream, LIMITS);
+    let (writer, mut reader) = duplex::split(stream, LIMITS);
     let mut hello = BytesMut::new();
-    let edge = ServerConnection::new(principal, &config.now(), &mut hello);
-    speaker.say(|out| out.extend_from_slice(&hello));
-    speaker.flush();
+    let connection = ServerConnection::new(principal, &config.now(), &mut hello);
+    writer.say(|out| out.extend_from_slice(&hello));
+    writer.flush();
     let shared = NativeConnection {
-        edge: Arc::new(Mutex::new(edge)),
+        connection: Arc::new(Mutex::new(connection)),
         config,
-        speaker,
+        writer,
     };
     let conn = sender.open(Box::new(shared.clone())).await?;
-    let ended = read((&shared, &caller), &mut hearer, (from, &conn), patience).await;
+    let ended = read((&shared, &caller), &mut reader, (from, &conn), patience).await;
     conn.close().await;
     if matches!(ended, Err(CloseReason::Stream(_))) {
-        let drained = clock::timeout(LAST_WORD_PATIENCE, drain(&mut hearer));
+        let drained = clock::timeout(CLOSE_TIMEOUT, drain(&mut reader));
         if drained.await.is_none() {
             tracing::debug!("a client that sent invalid data did not close its connection");
         }
@@ -187,7 +187,7 @@ async fn connection(
 /// Passes the client's requests to the node until the client disconnects.
 async fn read(
     (shared, caller): (&NativeConnection, &PeerIdentity),
-    hearer: &mut ReadEnd,
+    reader: &mut ReadEnd,
     (from, conn): (IpAddr, &tenure_host::Conn),
     patience: Duration,
 ) -> Result<(), CloseReason> {
@@ -199,9 +199,9 @@ async fn read(
     loop {
         let user = caller.user();
         let is_anonymous = {
-            let mut edge = lock(&shared.edge);
-            edge.prove(user.principal());
-            edge.is_anonymous()
+            let mut connection = lock(&shared.connection);
+            connection.prove(user.principal());
+            connection.is_anonymous()
         };
         deadline = deadline.filter(|_| is_anonymous);
         if is_anonymous {
@@ -209,21 +209,21 @@ async fn read(
         }
         let count = select! { biased;
             () = clock::sleep_until(deadline.unwrap_or(HostTime::MAX)), if is_anonymous => {
-                if lock(&shared.edge).is_anonymous() {
+                if lock(&shared.connection).is_anonymous() {
                     return Err(CloseReason::Unproved);
                 }
                 continue; // the node has accepted its API key meanwhile
             }
             () = caller.changes_from(&user) => {
-                let mut edge = lock(&shared.edge);
-                edge.prove(caller.user().principal());
+                let mut connection = lock(&shared.connection);
+                connection.prove(caller.user().principal());
                 // Otherwise its waiting requests could still get locks.
-                if edge.is_anonymous() {
+                if connection.is_anonymous() {
                     return Err(CloseReason::Unproved);
                 }
                 continue;
             }
-            heard = hearer.read(&mut input) => heard?,
+            heard = reader.read(&mut input) => heard?,
         };
         if count == 0 {
             return Ok(());
@@ -231,11 +231,11 @@ async fn read(
         let is_tls = *began_as_tls.get_or_insert(input.starts_with(&TLS_HANDSHAKE));
         let mut read = Ok(());
         let take = |out: &mut BytesMut| {
-            let mut edge = lock(&shared.edge);
-            edge.prove(caller.user().principal());
-            read = edge.read(&shared.config.now(), &mut input, &mut asked, out);
+            let mut connection = lock(&shared.connection);
+            connection.prove(caller.user().principal());
+            read = connection.read(&shared.config.now(), &mut input, &mut asked, out);
         };
-        if !shared.speaker.say(take) {
+        if !shared.writer.say(take) {
             return Err(io::Error::from(io::ErrorKind::ConnectionAborted).into());
         }
         for Asked { number, request } in asked.drain(..) {
@@ -244,7 +244,7 @@ async fn read(
                 shared.reply(number, &Reply::Failed(Failure::Busy));
             }
         }
-        shared.speaker.flush();
+        shared.writer.flush();
         if is_tls && read.is_err() {
             return Err(CloseReason::Tls);
         }
@@ -268,9 +268,9 @@ fn named(mut request: Request, from: IpAddr) -> Request {
 
 /// Reads and ignores data until the client closes the connection. If a socket is closed with unread
 /// data, the client may lose the last answer.
-async fn drain(hearer: &mut ReadEnd) {
+async fn drain(reader: &mut ReadEnd) {
     let mut ignored = BytesMut::new();
-    while matches!(hearer.read(&mut ignored).await, Ok(1..)) {
+    while matches!(reader.read(&mut ignored).await, Ok(1..)) {
         ignored.clear();
     }
 }

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use tenure_rt::select;
 use tenure_rt::sync::oneshot;
 
-const STRANGERS_MAX: usize = 32;
+const UNIDENTIFIED_MAX: usize = 32;
 
 /// All such connections. The channels carry no message: a dropped sender closes the connection.
 #[derive(Debug, Default)]
@@ -19,7 +19,7 @@ impl UnidentifiedConnections {
     pub(crate) fn admit(&mut self) -> (UnidentifiedPermit, bool) {
         // Connections that have identified themselves no longer need a place.
         self.0.retain(|place| !place.is_closed());
-        let is_full = self.0.len() >= STRANGERS_MAX;
+        let is_full = self.0.len() >= UNIDENTIFIED_MAX;
         if is_full {
             self.0.pop_front();
         }
@@ -42,23 +42,28 @@ impl UnidentifiedPermit {
 
 #[cfg(test)]
 mod tests {
-    use super::{STRANGERS_MAX, UnidentifiedConnections};
+    use super::{UNIDENTIFIED_MAX, UnidentifiedConnections};
     use std::future::{pending, ready};
     use tenure_rt::block_on;
 
     #[test]
     fn the_connection_that_is_silent_longest_makes_room() {
         let heard = block_on(async {
-            let mut strangers = UnidentifiedConnections::default();
-            let (first, was_full) = strangers.admit();
+            let mut unidentified = UnidentifiedConnections::default();
+            let (first, was_full) = unidentified.admit();
             assert!(!was_full);
-            let others: Vec<_> = (1..STRANGERS_MAX).map(|_| strangers.admit()).collect();
+            let others: Vec<_> = (1..UNIDENTIFIED_MAX)
+                .map(|_| unidentified.admit())
+                .collect();
             assert!(others.iter().all(|(_, was_full)| !was_full));
-            let (last, was_full) = strangers.admit();
+            let (last, was_full) = unidentified.admit();
             assert!(was_full);
             assert_eq!(first.hear(pending::<()>()).await, None);
             assert_eq!(last.hear(ready(7)).await, Some(7));
-            assert!(!strangers.admit().1, "the authenticated client made room");
+            assert!(
+                !unidentified.admit().1,
+                "the authenticated client made room"
+            );
         });
         heard.expect("there is a runtime");
     }

@@ -29,31 +29,31 @@ fn founders(pairs: &[(u64, u64)]) -> Founders {
 }
 
 fn agreed(me: u64, with: &[(u64, u64)]) -> Bootstrap {
-    let mut founding = alone(me, 3);
-    let record = founding.record().clone();
-    founding.kept(BootstrapRecord {
+    let mut bootstrap = alone(me, 3);
+    let record = bootstrap.record().clone();
+    bootstrap.kept(BootstrapRecord {
         agreed: Some(founders(with)),
         ..record
     });
-    founding
+    bootstrap
 }
 
 const ALL: [(u64, u64); 3] = [(1, 10), (2, 20), (3, 30)];
 
 /// What server 1 does when servers 2 and 3 send these messages.
-fn judged(one: &Bootstrap, words: &[BootstrapMessage]) -> BootstrapStep {
-    let answer = |word: &BootstrapMessage| (word.node, word.clone());
-    one.judge(&words.iter().map(answer).collect())
+fn judged(one: &Bootstrap, messages: &[BootstrapMessage]) -> BootstrapStep {
+    let answer = |message: &BootstrapMessage| (message.node, message.clone());
+    one.judge(&messages.iter().map(answer).collect())
 }
 
-fn word(of: &Bootstrap) -> BootstrapMessage {
-    of.word(NodeId::new(1))
+fn message(of: &Bootstrap) -> BootstrapMessage {
+    of.message(NodeId::new(1))
 }
 
 fn changed(of: &Bootstrap, change: impl Fn(&mut BootstrapMessage)) -> BootstrapMessage {
-    let mut word = word(of);
-    change(&mut word);
-    word
+    let mut message = message(of);
+    change(&mut message);
+    message
 }
 
 #[test]
@@ -62,10 +62,10 @@ fn it_agrees_when_all_are_there_and_founds_when_all_agreed() {
     let (two, three) = (alone(2, 3), alone(3, 3));
     let silent = (NodeId::new(3), Obstacle::Silent);
     assert_eq!(
-        judged(&one, &[word(&two)]),
+        judged(&one, &[message(&two)]),
         BootstrapStep::Wait(vec![silent])
     );
-    let BootstrapStep::Keep(record) = judged(&one, &[word(&two), word(&three)]) else {
+    let BootstrapStep::Keep(record) = judged(&one, &[message(&two), message(&three)]) else {
         panic!("all are there");
     };
     assert_eq!(record.agreed, Some(founders(&ALL)));
@@ -73,13 +73,13 @@ fn it_agrees_when_all_are_there_and_founds_when_all_agreed() {
     let not_yet = (NodeId::new(3), Obstacle::NotYet);
     let two = agreed(2, &ALL);
     let wait = BootstrapStep::Wait(vec![not_yet]);
-    assert_eq!(judged(&one, &[word(&two), word(&three)]), wait);
+    assert_eq!(judged(&one, &[message(&two), message(&three)]), wait);
     let three = agreed(3, &ALL);
     let found = BootstrapStep::Found(founders(&ALL));
-    assert_eq!(judged(&one, &[word(&two), word(&three)]), found);
+    assert_eq!(judged(&one, &[message(&two), message(&three)]), found);
     // A server that crashed between its record and its formatting.
-    let founded = changed(&three, |word| {
-        word.stage = BootstrapStage::Founded(Incarnation::new(10))
+    let founded = changed(&three, |message| {
+        message.stage = BootstrapStage::Founded(Incarnation::new(10))
     });
     assert_eq!(judged(&one, &[founded]), found);
 }
@@ -88,25 +88,25 @@ fn it_agrees_when_all_are_there_and_founds_when_all_agreed() {
 fn a_server_may_be_absent_after_it_agreed_and_not_before() {
     let (two, three) = (agreed(2, &ALL), agreed(3, &ALL));
     let mut one = alone(1, 3);
-    one.hear(&word(&three));
+    one.hear(&message(&three));
     let silent = BootstrapStep::Wait(vec![(NodeId::new(3), Obstacle::Silent)]);
     assert_eq!(
-        judged(&one, &[word(&two)]),
+        judged(&one, &[message(&two)]),
         silent,
         "all must be there to agree"
     );
     let mut one = agreed(1, &ALL);
-    one.hear(&word(&alone(3, 3)));
-    assert_eq!(judged(&one, &[word(&two)]), silent);
-    one.hear(&word(&three));
+    one.hear(&message(&alone(3, 3)));
+    assert_eq!(judged(&one, &[message(&two)]), silent);
+    one.hear(&message(&three));
     assert_eq!(
-        judged(&one, &[word(&two)]),
+        judged(&one, &[message(&two)]),
         BootstrapStep::Found(founders(&ALL))
     );
     // Its latest message replaces the earlier one.
-    let wiped = changed(&three, |word| word.incarnation = Incarnation::new(31));
+    let wiped = changed(&three, |message| message.incarnation = Incarnation::new(31));
     assert!(matches!(
-        judged(&one, &[word(&two), wiped]),
+        judged(&one, &[message(&two), wiped]),
         BootstrapStep::Wait(_)
     ));
 }
@@ -127,7 +127,8 @@ fn a_list_of_one_asks_no_server() {
 #[test]
 fn a_server_that_disagrees_is_named_with_the_reason() {
     let (one, two, three) = (alone(1, 3), alone(2, 3), alone(3, 3));
-    let why = |one: &Bootstrap, three: BootstrapMessage| match judged(one, &[word(&two), three]) {
+    let why = |one: &Bootstrap, three: BootstrapMessage| match judged(one, &[message(&two), three])
+    {
         BootstrapStep::Wait(obstacles) => obstacles.last().unwrap().1.to_string(),
         step => panic!("{step:?}"),
     };
@@ -136,29 +137,37 @@ fn a_server_that_disagrees_is_named_with_the_reason() {
         assert!(found.contains(text), "{found}");
     };
     let others = [(1, 11), (2, 20), (3, 30)];
-    says(&one, changed(&three, |word| word.version = 2), "version 2");
+    says(
+        &one,
+        changed(&three, |message| message.version = 2),
+        "version 2",
+    );
     let cluster = ClusterId([8; 16]);
     says(
         &one,
-        changed(&three, |word| word.cluster = cluster),
+        changed(&three, |message| message.cluster = cluster),
         "another `cluster`",
     );
-    says(&one, changed(&three, |word| word.list += 1), "another list");
+    says(
+        &one,
+        changed(&three, |message| message.list += 1),
+        "another list",
+    );
     let founded = |with| {
-        changed(&three, |word| {
-            word.stage = BootstrapStage::Founded(Incarnation::new(with))
+        changed(&three, |message| {
+            message.stage = BootstrapStage::Founded(Incarnation::new(with))
         })
     };
     says(&one, founded(10), "lost the record");
     says(&one, founded(11), "other data directories");
-    says(&one, word(&agreed(3, &others)), "other data directories");
+    says(&one, message(&agreed(3, &others)), "other data directories");
     let one = agreed(1, &ALL);
-    let wiped = changed(&three, |word| word.incarnation = Incarnation::new(31));
+    let wiped = changed(&three, |message| message.incarnation = Incarnation::new(31));
     says(&one, wiped, "restore that one");
     let others = [(1, 10), (2, 21), (3, 30)];
-    says(&one, word(&agreed(3, &others)), "other data directories");
-    let strange = changed(&three, |word| word.node = NodeId::new(2));
-    let answers = BTreeMap::from([(NodeId::new(2), word(&two)), (NodeId::new(3), strange)]);
+    says(&one, message(&agreed(3, &others)), "other data directories");
+    let strange = changed(&three, |message| message.node = NodeId::new(2));
+    let answers = BTreeMap::from([(NodeId::new(2), message(&two)), (NodeId::new(3), strange)]);
     let BootstrapStep::Wait(obstacles) = one.judge(&answers) else {
         panic!("another server answers");
     };
@@ -185,11 +194,11 @@ fn what_was_kept_is_gone_on_with() {
 
 #[test]
 fn a_record_is_read_as_it_was_written_or_not_at_all() {
-    for founding in [alone(1, 3), agreed(1, &ALL)] {
-        let bytes = founding.record().encode();
+    for bootstrap in [alone(1, 3), agreed(1, &ALL)] {
+        let bytes = bootstrap.record().encode();
         assert_eq!(
             BootstrapRecord::parse(&bytes),
-            Ok(founding.record().clone())
+            Ok(bootstrap.record().clone())
         );
         for len in 0..bytes.len() {
             assert!(
@@ -287,7 +296,7 @@ impl World {
 
     /// The server at `at` after a start. All that it knows is on its disk, so a crash needs no
     /// event of its own.
-    fn founding(&self, at: usize) -> Bootstrap {
+    fn bootstrap(&self, at: usize) -> Bootstrap {
         let members = self.disks.len() as u64;
         let config = config(node_at(at).get(), members);
         let disk = &self.disks[at];
@@ -307,15 +316,15 @@ impl World {
             let from = node_at(other);
             let heard: Vec<_> = self.said.iter().filter(|said| said.0 == from).collect();
             let with = |round: &BTreeMap<NodeId, BootstrapMessage>| {
-                let asked = self.founding(other).word(node_at(at));
+                let asked = self.bootstrap(other).message(node_at(at));
                 let answer = |(_, incarnation, stage): &&(NodeId, Incarnation, BootstrapStage)| {
-                    let word = BootstrapMessage {
+                    let message = BootstrapMessage {
                         incarnation: *incarnation,
                         stage: stage.clone(),
                         ..asked.clone()
                     };
                     let mut round = round.clone();
-                    round.insert(from, word);
+                    round.insert(from, message);
                     round
                 };
                 heard.iter().map(answer).collect::<Vec<_>>()
@@ -359,9 +368,9 @@ impl World {
         let mut nexts = Vec::new();
         for at in 0..self.disks.len() {
             if !self.disks[at].founded {
-                let founding = self.founding(at);
+                let bootstrap = self.bootstrap(at);
                 let rounds = self.rounds(at).into_iter();
-                nexts.extend(rounds.flat_map(|round| self.after(at, founding.judge(&round), lie)));
+                nexts.extend(rounds.flat_map(|round| self.after(at, bootstrap.judge(&round), lie)));
             }
             if self.wipes < wipes_max {
                 let mut next = self.clone();

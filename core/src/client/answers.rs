@@ -18,8 +18,8 @@ use core::time::Duration;
 
 impl Client {
     /// Handles an answer of a server.
-    pub(super) fn heard(&mut self, id: RequestId, word: ServerMessage) {
-        if let ServerMessage::Hello { cluster, .. } = &word {
+    pub(super) fn heard(&mut self, id: RequestId, reply: ServerMessage) {
+        if let ServerMessage::Hello { cluster, .. } = &reply {
             let meant = self.settings.cluster.unwrap_or(*cluster);
             self.nearest.belongs_to(meant);
             return match meant == *cluster {
@@ -27,27 +27,27 @@ impl Client {
                 false => self.drop_link(),
             };
         }
-        if word == ServerMessage::Pong
+        if reply == ServerMessage::Pong
             && let Some(sent) = self.link.answered(id)
         {
             return self.session_is_near(sent);
         }
-        if self.waits(id, &word) {
+        if self.waits(id, &reply) {
             return;
         }
         let Some(pending) = self.pending.remove(&id) else {
             return; // a pong, or the answer to a request that was given up
         };
         let seq = pending.seq();
-        if let ServerMessage::Rejected(no) = word {
+        if let ServerMessage::Rejected(no) = reply {
             self.rejected(id, pending, no);
             self.settled(id, seq);
         } else {
-            if proves_quorum(&word) {
+            if proves_quorum(&reply) {
                 self.quorum_serves();
             }
             self.settled(id, seq);
-            self.accepted(id, &pending, word);
+            self.accepted(id, &pending, reply);
         }
     }
 
@@ -87,17 +87,17 @@ impl Client {
 
     /// Notes that a claim waits, and returns whether the answer says so. The final answer follows
     /// later.
-    fn waits(&mut self, id: RequestId, word: &ServerMessage) -> bool {
+    fn waits(&mut self, id: RequestId, reply: &ServerMessage) -> bool {
         let ServerMessage::Decided {
             answer: Answer::Queued { ticket, .. } | Answer::Offered { ticket },
             ..
-        } = word
+        } = reply
         else {
             return false;
         };
         let ticket = *ticket;
         if let Some(pending) = self.pending.get_mut(&id) {
-            pending.is_in_line = true;
+            pending.is_queued = true;
             let first = pending.ticket.replace(ticket).is_none();
             if first && pending.kind == Purpose::Quiet {
                 let is_of_session = pending.seq().is_some();
@@ -116,29 +116,30 @@ impl Client {
         self.release_quietly(Proof::of(grant, token), grant.entered > 0);
     }
 
-    fn accepted(&mut self, id: RequestId, pending: &PendingRequest, word: ServerMessage) {
+    fn accepted(&mut self, id: RequestId, pending: &PendingRequest, reply: ServerMessage) {
         let sent = pending.first_sent.unwrap_or(self.now);
         if let Ask::Convert(convert) = &pending.ask {
             self.no_more_converting(convert.fence, id);
         }
         if let ServerMessage::SessionContents {
-            belongings, tokens, ..
-        } = &word
+            contents, tokens, ..
+        } = &reply
         {
-            self.regained(sent, (belongings, tokens));
+            self.regained(sent, (contents, tokens));
         }
-        if let ServerMessage::Resumed { .. } = word {
+        if let ServerMessage::Resumed { .. } = reply {
             return self.session_resumed();
         }
-        if let (Purpose::Renewal(fence), ServerMessage::Verdict(_, verdict)) = (pending.kind, &word)
+        if let (Purpose::Renewal(fence), ServerMessage::Verdict(_, verdict)) =
+            (pending.kind, &reply)
         {
             if self.no_more_renewing(fence, id) {
                 self.left(sent, verdict);
             }
             return;
         }
-        let ServerMessage::Decided { answer, token, .. } = &word else {
-            return self.finish(pending.kind, Ok(word));
+        let ServerMessage::Decided { answer, token, .. } = &reply else {
+            return self.finish(pending.kind, Ok(reply));
         };
         match (answer, *token) {
             (Answer::SessionOpened { session, ttl_ms }, Some(secret)) => {
@@ -158,19 +159,19 @@ impl Client {
                 _,
             ) => {
                 let (fence, terms) = (*fence, (*ttl_ms, *revoked_ms));
-                self.finish(pending.kind, Ok(word));
+                self.finish(pending.kind, Ok(reply));
                 if self.no_more_renewing(fence, id) {
                     self.renewed(sent, fence, terms);
                 }
             }
             (Answer::Granted(grant), Some(token)) => match pending.kind {
-                Purpose::Call(_) if pending.terms.by_proof => self.finish(pending.kind, Ok(word)),
+                Purpose::Call(_) if pending.terms.by_proof => self.finish(pending.kind, Ok(reply)),
                 Purpose::Call(call) => {
                     let granted = (&grant.clone(), token);
                     if let Ask::Convert(convert) = &pending.ask {
-                        return self.converted((convert.fence, call), granted, word);
+                        return self.converted((convert.fence, call), granted, reply);
                     }
-                    self.granted(sent, (call, pending.terms.renew), granted, word);
+                    self.granted(sent, (call, pending.terms.renew), granted, reply);
                 }
                 Purpose::Quiet
                 | Purpose::Open
@@ -182,9 +183,9 @@ impl Client {
             },
             (Answer::SessionClosed { session }, _) => {
                 self.session_closed(*session);
-                self.finish(pending.kind, Ok(word));
+                self.finish(pending.kind, Ok(reply));
             }
-            _ => self.finish(pending.kind, Ok(word)),
+            _ => self.finish(pending.kind, Ok(reply)),
         }
     }
 
@@ -316,8 +317,8 @@ fn speaks_of_all(now: HostTime, pending: &PendingRequest, no: &Rejection) -> boo
 }
 
 /// Whether only a server that hears a quorum can give this answer.
-const fn proves_quorum(word: &ServerMessage) -> bool {
-    match word {
+const fn proves_quorum(reply: &ServerMessage) -> bool {
+    match reply {
         ServerMessage::Decided { .. } | ServerMessage::SessionContents { .. } => true,
         ServerMessage::Lock(at, _)
         | ServerMessage::Verdict(at, _)

@@ -58,7 +58,7 @@ pub(super) struct OwnGrant {
 #[derive(Debug)]
 struct Transferring {
     call: CallId,
-    word: ServerMessage,
+    message: ServerMessage,
     give_up: HostTime,
 }
 
@@ -157,7 +157,7 @@ impl Client {
         sent: HostTime,
         (call, renew): (CallId, bool),
         (grant, token): (&Grant, Token),
-        word: ServerMessage,
+        message: ServerMessage,
     ) {
         let now = self.now;
         let (until, renew_at) = match grant.life {
@@ -177,7 +177,7 @@ impl Client {
         let give_up = now.plus(self.settings.patience);
         let handing = Transferring {
             call,
-            word,
+            message,
             give_up,
         };
         self.wake_by(give_up);
@@ -226,7 +226,7 @@ impl Client {
         &mut self,
         (old, call): (Fence, CallId),
         (grant, token): (&Grant, Token),
-        word: ServerMessage,
+        message: ServerMessage,
     ) {
         let Some(mut hold) = self.holds.remove(&old) else {
             // The old grant was released or lost meanwhile, so the client does not hold the new one
@@ -243,7 +243,7 @@ impl Client {
         self.put_back(hold);
         self.tell(old, News::Lost(Loss::Converted));
         // The caller relies on the grant already, as far as it may.
-        self.answer(call, Ok(word));
+        self.answer(call, Ok(message));
         self.tell(fence, news);
         self.wake_by(self.now);
     }
@@ -283,7 +283,7 @@ impl Client {
         let end = until.unwrap_or(HostTime::MAX);
         let next = jeopardy_at.min(hold.renew_at).min(end);
         for handing in core::mem::take(&mut hold.handing) {
-            self.answer(handing.call, Ok(handing.word));
+            self.answer(handing.call, Ok(handing.message));
         }
         self.tell(fence, news);
         self.wake_by(next);

@@ -50,7 +50,7 @@ pub(super) struct PendingRequest {
     pub(super) give_up: HostTime,
     pub(super) ticket: Option<TicketId>,
     /// Whether the server of the current connection has it in a queue.
-    pub(super) is_in_line: bool,
+    pub(super) is_queued: bool,
     /// Whether it waited for the end of another request. It must then follow that request's
     /// consequences.
     pub(super) stands_back: bool,
@@ -86,7 +86,7 @@ impl PendingRequest {
             again_at: None,
             give_up,
             ticket: None,
-            is_in_line: false,
+            is_queued: false,
             stands_back: false,
             terms: Terms::default(),
         }
@@ -113,7 +113,7 @@ impl PendingRequest {
             self.is_doubtful = true;
             self.put_off_by = None;
         }
-        (self.sent, self.is_in_line) = (None, false);
+        (self.sent, self.is_queued) = (None, false);
     }
 
     /// Notes that a server postponed the request. That this attempt was not applied does not settle
@@ -144,7 +144,7 @@ impl PendingRequest {
     /// When the server has had the longest time for its answer. `None` if the request waits there
     /// and may take longer.
     pub(super) fn late_at(&self, share: Duration) -> Option<HostTime> {
-        let waits = self.is_in_line || matches!(self.ask, Ask::Watch(_));
+        let waits = self.is_queued || matches!(self.ask, Ask::Watch(_));
         let sent = self.sent.filter(|_| !waits)?;
         Some(sent.plus(share))
     }

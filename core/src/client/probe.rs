@@ -48,7 +48,7 @@ impl Probe {
     ) -> ControlFlow<Option<Duration>> {
         loop {
             match self.caller.read(input) {
-                Ok(Some(heard)) => self.heard(now, &heard.word, output)?,
+                Ok(Some(heard)) => self.heard(now, &heard.message, output)?,
                 Ok(None) => return ControlFlow::Continue(()),
                 Err(_) => return ControlFlow::Break(None),
             }
@@ -58,15 +58,16 @@ impl Probe {
     fn heard(
         &mut self,
         now: HostTime,
-        word: &ServerMessage,
+        message: &ServerMessage,
         output: &mut BytesMut,
     ) -> ControlFlow<Option<Duration>> {
-        if matches!(word, ServerMessage::Hello { cluster, .. } if Some(*cluster) == self.cluster) {
+        if matches!(message, ServerMessage::Hello { cluster, .. } if Some(*cluster) == self.cluster)
+        {
             // The cheapest read that needs a majority: no claim has this ticket.
             let ticket = TicketId::default();
             let ask = Ask::Read(Query::Position { ticket });
             self.caller.ask(ID, &command::Client::None, &ask, output);
-        } else if matches!(word, ServerMessage::Position(..) | ServerMessage::Pong) {
+        } else if matches!(message, ServerMessage::Position(..) | ServerMessage::Pong) {
             if self.pings > 0 {
                 self.shortest = self.shortest.min(now.since(self.sent));
             }
@@ -75,7 +76,7 @@ impl Probe {
             }
             (self.pings, self.sent) = (self.pings + 1, now);
             self.caller.ping(ID, output);
-        } else if !matches!(word, ServerMessage::Authenticated { .. }) {
+        } else if !matches!(message, ServerMessage::Authenticated { .. }) {
             return ControlFlow::Break(None);
         }
         ControlFlow::Continue(())

@@ -68,7 +68,7 @@ fn settings(servers: usize, session_ttl_ms: Option<u64>) -> Settings {
 /// A client, its connection to a real edge, and a server that the test plays.
 struct World {
     client: Client,
-    edge: Option<(LinkId, ServerConnection)>,
+    connection: Option<(LinkId, ServerConnection)>,
     /// Requests that the server has received and not answered.
     asked: Vec<Asked>,
     /// What the client's user was told.
@@ -95,7 +95,7 @@ impl World {
     fn with(client: Client) -> Self {
         let mut world = Self {
             client,
-            edge: None,
+            connection: None,
             asked: Vec::new(),
             heard: Vec::new(),
             servers: Vec::new(),
@@ -111,7 +111,7 @@ impl World {
     /// A connected client without a session.
     fn plain() -> Self {
         let world = Self::new(2, None);
-        assert!(world.edge.is_some());
+        assert!(world.connection.is_some());
         world
     }
 
@@ -148,25 +148,26 @@ impl World {
                     return inputs.push(Input::Down { link });
                 }
                 let mut bytes = BytesMut::new();
-                let edge = ServerConnection::new(Principal::Local, &config(), &mut bytes);
-                self.edge = Some((link, edge));
+                let connection = ServerConnection::new(Principal::Local, &config(), &mut bytes);
+                self.connection = Some((link, connection));
                 inputs.push(Input::Connected { link });
                 let bytes = bytes.freeze();
                 inputs.push(Input::Received { link, bytes });
             }
             Output::Disconnect { link } => {
-                if self.edge.as_ref().is_some_and(|(of, _)| *of == link) {
-                    self.edge = None;
+                if self.connection.as_ref().is_some_and(|(of, _)| *of == link) {
+                    self.connection = None;
                     self.asked.clear();
                 }
             }
             Output::Send { link, bytes } => {
-                let Some((of, edge)) = &mut self.edge else {
+                let Some((of, connection)) = &mut self.connection else {
                     return;
                 };
                 assert_eq!(*of, link);
                 let (mut bytes, mut out) = (BytesMut::from(&bytes[..]), BytesMut::new());
-                edge.read(&config(), &mut bytes, &mut self.asked, &mut out)
+                connection
+                    .read(&config(), &mut bytes, &mut self.asked, &mut out)
                     .unwrap();
                 if !out.is_empty() && !self.is_deaf {
                     let bytes = out.freeze();
@@ -190,9 +191,9 @@ impl World {
 
     /// A server with this configuration answers.
     fn reply_under(&mut self, config: &Config, number: u64, reply: &Reply) {
-        let (link, edge) = self.edge.as_mut().unwrap();
+        let (link, connection) = self.connection.as_mut().unwrap();
         let (link, mut out) = (*link, BytesMut::new());
-        assert!(edge.reply(config, number, reply, &mut out));
+        assert!(connection.reply(config, number, reply, &mut out));
         let bytes = out.freeze();
         self.step(Input::Received { link, bytes });
     }
@@ -246,7 +247,7 @@ impl World {
 
     /// The server dies, and the next one takes over at once.
     fn server_dies(&mut self) {
-        let (link, _) = self.edge.take().unwrap();
+        let (link, _) = self.connection.take().unwrap();
         self.asked.clear();
         self.step(Input::Down { link });
     }

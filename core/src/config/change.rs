@@ -355,7 +355,7 @@ impl Shared {
             self.history.pop_front();
         }
         assert!(
-            self.judge(now) == super::ConfigRelation::Behind,
+            self.relation_of(now) == super::ConfigRelation::Behind,
             "the state before a change is known after it"
         );
         self

@@ -179,7 +179,7 @@ impl Shared {
     }
 
     /// New members that wait for a vote. They first need the state that the others have.
-    pub fn newcomers(&self) -> impl Iterator<Item = NodeId> + '_ {
+    pub fn joining(&self) -> impl Iterator<Item = NodeId> + '_ {
         let wants_vote = |member: &&Member| {
             let wanted =
                 matches!(member.next, Some(PlannedRole::Become(role)) if role != Role::Observer);
@@ -193,7 +193,7 @@ impl Shared {
     /// would be drained. Then a member that is to leave waits for the new member that makes it
     /// dispensable.
     pub fn next_membership(&self, at: Slot, ready: impl Fn(NodeId) -> bool) -> Option<Membership> {
-        let arrives = |node| ready(node) && self.newcomers().any(|newcomer| newcomer == node);
+        let arrives = |node| ready(node) && self.joining().any(|joining| joining == node);
         let role = |member: &Member| match member.next {
             Some(PlannedRole::Become(role)) if member.votes() || arrives(member.node) => Some(role),
             Some(PlannedRole::Leave) => None,

@@ -263,7 +263,7 @@ impl Shared {
     }
 
     /// How the configuration of version `other` relates to this one.
-    pub fn judge(&self, other: ConfigVersion) -> ConfigRelation {
+    pub fn relation_of(&self, other: ConfigVersion) -> ConfigRelation {
         let mark = self.mark();
         if other == mark {
             return ConfigRelation::Same;

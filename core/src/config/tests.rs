@@ -103,7 +103,7 @@ fn equal_lists_begin_equal_configurations() {
     };
     let other = Shared::genesis(ClusterId([7; 16]), vec![elsewhere, member(2), member(3)]);
     assert_eq!(
-        genesis().judge(other.unwrap().mark()),
+        genesis().relation_of(other.unwrap().mark()),
         ConfigRelation::Forked
     );
     let other = Shared::genesis(ClusterId([8; 16]), vec![member(1), member(2), member(3)]);
@@ -215,19 +215,19 @@ fn there_are_only_so_many_zones() {
 fn a_server_behind_is_no_fork() {
     let old = chain(&genesis(), 5, 3);
     let new = chain(&old, 20, 2);
-    assert_eq!(new.judge(new.mark()), ConfigRelation::Same);
-    assert_eq!(new.judge(old.mark()), ConfigRelation::Behind);
-    assert_eq!(new.judge(genesis().mark()), ConfigRelation::Behind);
-    assert_eq!(old.judge(new.mark()), ConfigRelation::Ahead);
+    assert_eq!(new.relation_of(new.mark()), ConfigRelation::Same);
+    assert_eq!(new.relation_of(old.mark()), ConfigRelation::Behind);
+    assert_eq!(new.relation_of(genesis().mark()), ConfigRelation::Behind);
+    assert_eq!(old.relation_of(new.mark()), ConfigRelation::Ahead);
     // The same number with another hash, and a number that never existed.
     let other = changed(&changed(&genesis(), 5, &zone("x")).unwrap(), 21, &policy(1)).unwrap();
-    assert_eq!(new.judge(other.mark()), ConfigRelation::Forked);
-    assert_eq!(other.judge(old.mark()), ConfigRelation::Forked);
+    assert_eq!(new.relation_of(other.mark()), ConfigRelation::Forked);
+    assert_eq!(other.relation_of(old.mark()), ConfigRelation::Forked);
     let never = ConfigVersion {
         change: ChangeId::new(19),
         hash: 1,
     };
-    assert_eq!(new.judge(never), ConfigRelation::Forked);
+    assert_eq!(new.relation_of(never), ConfigRelation::Forked);
 }
 
 #[test]
@@ -239,7 +239,10 @@ fn the_same_change_in_another_history_is_another_state() {
     };
     assert_eq!(made(1, "ann").mark(), made(1, "ann").mark());
     for other in [made(2, "ann"), made(1, "bob")] {
-        assert_eq!(made(1, "ann").judge(other.mark()), ConfigRelation::Forked);
+        assert_eq!(
+            made(1, "ann").relation_of(other.mark()),
+            ConfigRelation::Forked
+        );
     }
 }
 
@@ -248,13 +251,13 @@ fn the_history_is_bounded_and_what_is_forgotten_is_believed() {
     let old = chain(&genesis(), 5, 1);
     let new = chain(&old, 6, CONFIG_HISTORY_MAX);
     assert_eq!(new.history().count(), CONFIG_HISTORY_MAX);
-    assert_eq!(new.judge(old.mark()), ConfigRelation::Behind);
-    assert_eq!(new.judge(genesis().mark()), ConfigRelation::Behind);
+    assert_eq!(new.relation_of(old.mark()), ConfigRelation::Behind);
+    assert_eq!(new.relation_of(genesis().mark()), ConfigRelation::Behind);
     let other = ConfigVersion {
         hash: 1,
         ..genesis().mark()
     };
-    assert_eq!(new.judge(other), ConfigRelation::Forked);
+    assert_eq!(new.relation_of(other), ConfigRelation::Forked);
     let by: Vec<&str> = new.history().map(|past| past.by.as_str()).collect();
     assert!(by.iter().all(|by| *by == "ann"));
 }

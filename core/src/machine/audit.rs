@@ -49,14 +49,14 @@ impl Machine {
         self.audit_sessions()?;
         self.audit_tickets()?;
         self.audit_requests()?;
-        self.audit_cards()?;
+        self.audit_metadata()?;
         self.audit_users()?;
         self.audit_items()?;
         self.audit_managed_locks()?;
         self.audit_work()
     }
 
-    fn audit_cards(&self) -> Checked {
+    fn audit_metadata(&self) -> Checked {
         for (_, card) in self.metadata.iter() {
             must(
                 card.version < Origin::after(self.applied).version(),

@@ -21,7 +21,7 @@ use super::parts::Part;
 use super::state::{Requester, Ticket, TicketAction};
 use super::table::Ref;
 use crate::ids::{NodeId, TicketId, ZoneId};
-use crate::limits::{ANSWER_MS, DEADLOCK_VISITS_MAX, MEMBERS_MAX, OFFER_MS, PLACE_KEPT};
+use crate::limits::{ANSWER_MS, DEADLOCK_VISITS_MAX, MEMBERS_MAX, OFFER_MS, POSITION_KEPT};
 use crate::time::ClusterTime;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -56,7 +56,7 @@ pub(super) enum Presence {
     Here,
     /// The claim's server did not answer in time. Others go first until it does.
     Silent,
-    /// No server has a client of the claim. Others go first, and it ends after [`PLACE_KEPT`].
+    /// No server has a client of the claim. Others go first, and it ends after [`POSITION_KEPT`].
     Left,
 }
 
@@ -79,7 +79,7 @@ impl Callers {
         self.returns || !self.servers.is_empty()
     }
 
-    fn place(&self, node: NodeId) -> Result<usize, usize> {
+    fn index(&self, node: NodeId) -> Result<usize, usize> {
         self.servers
             .binary_search_by_key(&node, |command_id| command_id.node)
     }
@@ -87,7 +87,7 @@ impl Callers {
     /// Notes a request for the claim that a server took. An older one that arrives late changes
     /// nothing.
     fn hear(&mut self, command_id: CommandId) {
-        match self.place(command_id.node) {
+        match self.index(command_id.node) {
             Ok(at) => {
                 if let Some(known) = self.servers.get_mut(at) {
                     *known = command_id.max(*known);
@@ -106,7 +106,7 @@ impl Ticket {
     pub(super) fn offer_ends(&self, now: ClusterTime) -> ClusterTime {
         let callers = self.callers.as_ref();
         if self.converts().is_some() && callers.is_some_and(|callers| callers.may_be_there()) {
-            return self.deadline.min(now.plus(PLACE_KEPT));
+            return self.deadline.min(now.plus(POSITION_KEPT));
         }
         let is_asked = self.converts().is_none() && callers.is_some_and(|callers| !callers.returns);
         let ms = if is_asked { ANSWER_MS } else { OFFER_MS };
@@ -141,7 +141,7 @@ impl Ticket {
     /// Whether this server has a client of the claim, as far as the log knows.
     pub(super) fn has_caller_at(&self, node: NodeId) -> bool {
         let callers = self.callers.as_ref();
-        callers.is_none_or(|callers| callers.place(node).is_ok())
+        callers.is_none_or(|callers| callers.index(node).is_ok())
     }
 
     /// Whether others go before this claim until a client of it is there again.
@@ -198,7 +198,7 @@ impl Machine {
         // changes nothing.
         let callers = self.tickets.at(at).callers.as_ref();
         let is_away = callers.is_some_and(|callers| callers.state != Presence::Here);
-        if is_away && callers.is_some_and(|callers| callers.place(command_id.node).is_ok()) {
+        if is_away && callers.is_some_and(|callers| callers.index(command_id.node).is_ok()) {
             self.come_back(at, command_id.node, events);
         }
         let found = self.tickets.named(zone, &id); // it may have ended
@@ -243,7 +243,7 @@ impl Machine {
         }
         let ticket = self.tickets.at(at);
         let wanted: Vec<Wanted> = self.wanted_by(ticket).collect();
-        let newcomer = NewClaim {
+        let new_claim = NewClaim {
             queue_key: ticket.own_queue_key(),
             session: ticket.session(),
             name: self.waiter_name(ticket),
@@ -254,7 +254,7 @@ impl Machine {
         // The claim can't be refused, and gets the longest search. If that ends early, the claim
         // keeps its position: otherwise a long queue would lose its order when a server restarts.
         let mut visits = DEADLOCK_VISITS_MAX;
-        let judged = self.refuse_deadlock(newcomer, &mut visits);
+        let judged = self.refuse_deadlock(new_claim, &mut visits);
         let is_cycle = matches!(judged, Err(Refusal::Deadlock { .. })) && !ticket.has_choice();
         self.spend_visits(visits);
         if is_cycle {
@@ -483,7 +483,7 @@ impl Machine {
                 callers.state = state;
                 ticket.deadline = match state {
                     Presence::Here | Presence::Silent => callers.until,
-                    Presence::Left => callers.until.min(now.plus(PLACE_KEPT)),
+                    Presence::Left => callers.until.min(now.plus(POSITION_KEPT)),
                 };
             }
         });

@@ -17,7 +17,7 @@ impl Machine {
         command: &Command,
         configure: &Configure,
     ) -> Answer {
-        match self.judge_change(origin, command, configure) {
+        match self.plan_change(origin, command, configure) {
             Ok((_, Some(_))) if self.is_outdated(command) => Answer::Refused(Refusal::Outdated),
             Ok((mark, next)) => {
                 if let Some(next) = next {
@@ -44,7 +44,7 @@ impl Machine {
 
     /// The configuration after a change, without applying it. `None` if the change was applied
     /// before.
-    pub(super) fn judge_change(
+    pub(super) fn plan_change(
         &self,
         origin: Origin,
         command: &Command,

@@ -32,30 +32,30 @@ pub(super) struct SessionConnections {
 pub(super) struct Support {
     /// The server's latest message about the session. Earlier ones that arrive late change nothing
     /// (rule 18).
-    pub(super) word: CommandId,
+    pub(super) report: CommandId,
     pub(super) until: ClusterTime,
 }
 
 impl SessionConnections {
-    pub(super) fn new(grace_ms: u64, word: CommandId, until: ClusterTime) -> Self {
+    pub(super) fn new(grace_ms: u64, report: CommandId, until: ClusterTime) -> Self {
         Self {
             grace_ms: u32::try_from(grace_ms).unwrap_or(u32::MAX),
-            servers: Vec::from([Support { word, until }]),
+            servers: Vec::from([Support { report, until }]),
         }
     }
 
     /// Takes a server's message about how long it supports the session, which may be shorter than
     /// before. Returns the session's end.
-    pub(super) fn hear(&mut self, word: CommandId, until: ClusterTime) -> ClusterTime {
-        let place = self.place(word.node);
-        match self.servers.get_mut(place) {
-            Some(known) if known.word.node == word.node => {
-                if known.word < word {
-                    *known = Support { word, until };
+    pub(super) fn hear(&mut self, report: CommandId, until: ClusterTime) -> ClusterTime {
+        let index = self.index(report.node);
+        match self.servers.get_mut(index) {
+            Some(known) if known.report.node == report.node => {
+                if known.report < report {
+                    *known = Support { report, until };
                 }
             }
             _ => {
-                self.servers.insert(place, Support { word, until });
+                self.servers.insert(index, Support { report, until });
                 if self.servers.len() > HELD_UP_BY_MAX {
                     self.drop_weakest();
                 }
@@ -70,9 +70,9 @@ impl SessionConnections {
         all.max().unwrap_or_default()
     }
 
-    fn place(&self, node: NodeId) -> usize {
+    fn index(&self, node: NodeId) -> usize {
         self.servers
-            .partition_point(|support| support.word.node < node)
+            .partition_point(|support| support.report.node < node)
     }
 
     fn drop_weakest(&mut self) {
@@ -85,8 +85,8 @@ impl SessionConnections {
 
     /// Until when `node` supports the session. Zero for a server that never did.
     fn until_of(&self, node: NodeId) -> ClusterTime {
-        let support = self.servers.get(self.place(node));
-        let support = support.filter(|support| support.word.node == node);
+        let support = self.servers.get(self.index(node));
+        let support = support.filter(|support| support.report.node == node);
         support.map_or(ClusterTime::ZERO, |support| support.until)
     }
 }
@@ -110,7 +110,7 @@ impl Machine {
         &mut self,
         zone: ZoneId,
         id: SessionId,
-        word: CommandId,
+        report: CommandId,
     ) -> Result<Answer, Refusal> {
         let at = self.session_of(zone, id).ok_or(Refusal::SessionGone)?;
         let now = self.stamp;
@@ -118,8 +118,8 @@ impl Machine {
             if let Some(connections) = &mut session.connections {
                 let grace = Duration::from_millis(connections.grace_ms.into());
                 // This also counts for an unknown server, since its keep-alive may still be on its way.
-                let until = connections.until_of(word.node).min(now.plus(grace));
-                session.deadline = connections.hear(word, until);
+                let until = connections.until_of(report.node).min(now.plus(grace));
+                session.deadline = connections.hear(report, until);
             }
         });
         let end = self.grace.effective(self.sessions.at(at).deadline);

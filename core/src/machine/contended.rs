@@ -5,7 +5,7 @@ use super::key::Key;
 use super::order;
 use super::state::WaitQueue;
 use crate::ids::ZoneId;
-use crate::limits::LINES_LOOKED_AT_MAX;
+use crate::limits::QUEUES_SCANNED_MAX;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -28,7 +28,7 @@ impl Machine {
     /// only a part of them is checked.
     pub fn most_contended(&self, count: usize) -> Vec<Contended> {
         let mut longest: Vec<(u32, &WaitQueue)> = Vec::with_capacity(count + 1);
-        for (_, queue) in self.queues.iter_to(LINES_LOOKED_AT_MAX) {
+        for (_, queue) in self.queues.iter_to(QUEUES_SCANNED_MAX) {
             let waiting = order::count(self.queues.entries(), queue.entries);
             let before = longest.partition_point(|(other, _)| *other >= waiting);
             if before < count {

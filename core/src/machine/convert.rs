@@ -53,7 +53,7 @@ impl Machine {
         self.forget_dead_conversion(zone, convert, events);
         let queue_key = QueueKey::of_conversion(self.stamp, origin.ticket());
         let mut visits = self.limits.deadlock_visits;
-        let judged = self.judge_conversion((zone, convert), queue_key, from.session(), &mut visits);
+        let judged = self.plan_conversion((zone, convert), queue_key, from.session(), &mut visits);
         self.spend_visits(visits);
         let (grant, changes, course) = judged?;
         Ok(match course {
@@ -74,7 +74,7 @@ impl Machine {
 
     /// Decides how a conversion continues, without changing anything. Returns the grant and its
     /// changes.
-    pub(super) fn judge_conversion(
+    pub(super) fn plan_conversion(
         &self,
         (zone, convert): (ZoneId, &Convert),
         queue_key: QueueKey,
@@ -104,7 +104,7 @@ impl Machine {
         if let Some(what) = self.exceeded(zone, changes.len(), false) {
             return Err(Refusal::Quota { what });
         }
-        let newcomer = NewClaim {
+        let new_claim = NewClaim {
             queue_key,
             session,
             name: self.holder_name(self.grants.at(grant)),
@@ -112,7 +112,7 @@ impl Machine {
             reentrant: false,
             converts: Some(grant),
         };
-        self.refuse_deadlock(newcomer, visits)?;
+        self.refuse_deadlock(new_claim, visits)?;
         Ok((grant, changes, ConversionStep::Waits))
     }
 

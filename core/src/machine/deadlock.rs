@@ -31,7 +31,7 @@ use super::order;
 use super::queue_key::QueueKey;
 use super::state::{Grant, QueueEntry, Session, Ticket};
 use super::table::Ref;
-use crate::limits::{CHOICES_PASSED_MAX, CIRCLE_SHOWN_MAX};
+use crate::limits::{CHOICES_PASSED_MAX, CYCLE_SHOWN_MAX};
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
@@ -41,13 +41,13 @@ enum WaitTarget {
     Session(Ref<Session>),
     Ticket(Ref<Ticket>),
     /// The claim that is being checked.
-    Newcomer,
+    NewClaim,
 }
 
 /// A target of a wait, and how the search reached it.
 #[derive(Debug)]
 struct SearchStep {
-    who: WaitTarget,
+    target: WaitTarget,
     /// How it is shown in a refusal.
     shown: Blocker,
     /// The step before this one. `None` if it is the claim that is being checked.
@@ -57,7 +57,7 @@ struct SearchStep {
 /// A breadth-first search, so the cycle that it finds is the shortest.
 #[derive(Debug)]
 struct Search<'a> {
-    newcomer: NewClaim<'a>,
+    new_claim: NewClaim<'a>,
     /// The new claim's session, if it has one thread. A path that leads there is a cycle.
     own: Option<Ref<Session>>,
     steps: Vec<SearchStep>,
@@ -77,10 +77,10 @@ impl Search<'_> {
 
     /// Adds a step to follow later, unless its target was already reached.
     fn step(&mut self, step: SearchStep) {
-        let name = match step.who {
+        let name = match step.target {
             WaitTarget::Session(at) => (true, at.raw()),
             WaitTarget::Ticket(at) => (false, at.raw()),
-            WaitTarget::Newcomer => (false, 0),
+            WaitTarget::NewClaim => (false, 0),
         };
         if self.seen.insert(name) {
             self.steps.push(step);
@@ -89,13 +89,13 @@ impl Search<'_> {
 
     /// What the new claim wants of a lock, if it would go before this waiting claim.
     fn passes(&self, edge: &Edge) -> Option<Wanted> {
-        let newcomer = &self.newcomer;
+        let new_claim = &self.new_claim;
         let lets_in =
-            newcomer.reentrant && edge.passed.is_some() && edge.passed == newcomer.session;
-        if newcomer.queue_key >= edge.queue_key || lets_in {
+            new_claim.reentrant && edge.passed.is_some() && edge.passed == new_claim.session;
+        if new_claim.queue_key >= edge.queue_key || lets_in {
             return None;
         }
-        let mut wanted = newcomer.wanted.iter().copied();
+        let mut wanted = new_claim.wanted.iter().copied();
         wanted.find(|wanted| wanted.lock == edge.wanted.lock)
     }
 
@@ -104,7 +104,7 @@ impl Search<'_> {
         let mut cycle = Vec::new();
         let mut at = self.steps.last();
         while let Some(step) = at {
-            if cycle.len() == CIRCLE_SHOWN_MAX {
+            if cycle.len() == CYCLE_SHOWN_MAX {
                 cycle.remove(1);
             }
             cycle.push(step.shown.clone());
@@ -148,20 +148,20 @@ impl Machine {
     /// follows is taken from `visits`.
     pub(super) fn refuse_deadlock(
         &self,
-        newcomer: NewClaim<'_>,
+        new_claim: NewClaim<'_>,
         visits: &mut usize,
     ) -> Result<(), Refusal> {
         // If the client has several threads, another one may release the lock.
-        let own = newcomer.session;
+        let own = new_claim.session;
         let own = own.filter(|at| !self.sessions.at(*at).threads);
         let has_anything = own.map(|at| self.sessions.at(at));
         let has_anything =
             has_anything.is_some_and(|own| own.grants.is_some() || own.tickets.is_some());
-        if !has_anything && !self.goes_before_others(&newcomer) {
+        if !has_anything && !self.goes_before_others(&new_claim) {
             return Ok(()); // no claim waits for it
         }
         let mut search = Search {
-            newcomer,
+            new_claim,
             own,
             steps: Vec::new(),
             seen: BTreeSet::new(),
@@ -174,26 +174,26 @@ impl Machine {
     }
 
     fn search(&self, search: &mut Search<'_>) -> Result<(), Refusal> {
-        let newcomer = search.newcomer;
-        for wanted in newcomer.wanted.iter().copied() {
+        let new_claim = search.new_claim;
+        for wanted in new_claim.wanted.iter().copied() {
             let edge = Edge {
-                queue_key: newcomer.queue_key,
+                queue_key: new_claim.queue_key,
                 wanted,
-                before: self.last_before(newcomer.queue_key, wanted),
-                passed: newcomer.session.filter(|_| newcomer.reentrant),
-                converts: newcomer.converts,
+                before: self.last_before(new_claim.queue_key, wanted),
+                passed: new_claim.session.filter(|_| new_claim.reentrant),
+                converts: new_claim.converts,
                 from: None,
             };
             self.follow(edge, search)?;
         }
         let mut next = 0;
         while let Some(step) = search.steps.get(next) {
-            match step.who {
+            match step.target {
                 WaitTarget::Session(at) if Some(at) != search.own => {
                     self.follow_session(at, next, search)?
                 }
                 WaitTarget::Ticket(at) => self.follow_ticket(at, next, search)?,
-                WaitTarget::Session(_) | WaitTarget::Newcomer => {
+                WaitTarget::Session(_) | WaitTarget::NewClaim => {
                     search.steps.truncate(next + 1);
                     let by = search.cycle();
                     return Err(Refusal::Deadlock { by });
@@ -266,7 +266,7 @@ impl Machine {
                 continue;
             };
             search.step(SearchStep {
-                who: WaitTarget::Session(session),
+                target: WaitTarget::Session(session),
                 shown: self.shown_holder(grant, wanted.lock, hold.packed_mode),
                 from,
             });
@@ -283,19 +283,19 @@ impl Machine {
     /// Follows the wait for the nearest live claim before this one in the queue.
     fn follow_queue(&self, edge: Edge, search: &mut Search<'_>) -> Result<(), Refusal> {
         let Edge { wanted, from, .. } = edge;
-        let newcomer = search.passes(&edge);
+        let new_claim = search.passes(&edge);
         let mut nearest = edge.before;
         loop {
             search.visit()?;
             let entry = nearest.map(|at| self.queues.entry(at));
-            if let Some(newcomer) = newcomer
-                && nearest.is_none_or(|at| self.queue_key_at(at) < search.newcomer.queue_key)
+            if let Some(new_claim) = new_claim
+                && nearest.is_none_or(|at| self.queue_key_at(at) < search.new_claim.queue_key)
             {
                 // The new claim would go directly before this one.
-                let name = search.newcomer.name;
+                let name = search.new_claim.name;
                 search.step(SearchStep {
-                    who: WaitTarget::Newcomer,
-                    shown: self.shown_waiter(name, newcomer.lock, newcomer.packed_mode),
+                    target: WaitTarget::NewClaim,
+                    shown: self.shown_waiter(name, new_claim.lock, new_claim.packed_mode),
                     from,
                 });
                 return Ok(());
@@ -314,7 +314,7 @@ impl Machine {
                 let stays = !compatible(entry.packed_mode, wanted.packed_mode);
                 let blocks = session.filter(|at| stays && !self.sessions.at(*at).threads);
                 search.step(SearchStep {
-                    who: blocks.map_or(WaitTarget::Ticket(entry.ticket), WaitTarget::Session),
+                    target: blocks.map_or(WaitTarget::Ticket(entry.ticket), WaitTarget::Session),
                     shown: self.shown_waiter(
                         self.waiter_name(ticket),
                         wanted.lock,
@@ -337,10 +337,10 @@ impl Machine {
     }
 
     /// Whether a claim already waits that would go behind the new one.
-    fn goes_before_others(&self, newcomer: &NewClaim<'_>) -> bool {
-        newcomer.wanted.iter().any(|wanted| {
+    fn goes_before_others(&self, new_claim: &NewClaim<'_>) -> bool {
+        new_claim.wanted.iter().any(|wanted| {
             let last = self.queues.last(self.locks.at(wanted.lock));
-            last.is_some_and(|last| newcomer.queue_key < self.queue_key_at(last))
+            last.is_some_and(|last| new_claim.queue_key < self.queue_key_at(last))
         })
     }
 

@@ -43,7 +43,7 @@ impl Machine {
     /// What would become of a command if it were applied at once. Holders whose time has ended
     /// still count here until they are removed. The command is treated as new, although a retry may
     /// already have an answer.
-    pub(crate) fn forecast(&self, command: &Command) -> DryRun {
+    pub(crate) fn dry_run(&self, command: &Command) -> DryRun {
         self.foresee(command).unwrap_or_else(DryRun::Fail)
     }
 
@@ -75,7 +75,7 @@ impl Machine {
         let found = acquire.parts.iter();
         let found = found.map(|part| self.locks.named(zone, part.key.as_bytes()));
         let found: Vec<Option<Ref<Lock>>> = found.collect();
-        if let Some(entered) = self.judge_reentry(session, &found, acquire) {
+        if let Some(entered) = self.plan_reentry(session, &found, acquire) {
             return Ok(DryRun::Get(self.parts_held(entered?)));
         }
         let ticket = Origin::after(self.applied).ticket();
@@ -94,7 +94,7 @@ impl Machine {
             user: &command.principal,
         };
         let mut visits = self.limits.deadlock_visits;
-        Ok(match self.judge(&claim, &mut visits)? {
+        Ok(match self.plan(&claim, &mut visits)? {
             Judged::Free => DryRun::Get(acquire.parts.clone()),
             Judged::One(parts) => {
                 return self.foresee_claim(command, &acquire.of_one(parts), session);
@@ -114,7 +114,7 @@ impl Machine {
     ) -> Result<DryRun, Refusal> {
         let queue_key = QueueKey::of_conversion(self.stamp, Origin::after(self.applied).ticket());
         let mut visits = self.limits.deadlock_visits;
-        let judged = self.judge_conversion((zone, convert), queue_key, session, &mut visits);
+        let judged = self.plan_conversion((zone, convert), queue_key, session, &mut visits);
         let (grant, changes, course) = judged?;
         Ok(match course {
             ConversionStep::Less | ConversionStep::More => DryRun::Get(convert.parts.clone()),

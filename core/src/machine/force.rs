@@ -32,7 +32,7 @@ impl Machine {
     ) -> Result<Answer, Refusal> {
         let zone = command.zone;
         self.settle(zone, &force.key, events);
-        let (at, until) = self.judge_force(zone, force)?;
+        let (at, until) = self.plan_force(zone, force)?;
         self.tell_with_keep_alives(at);
         if let Some(until) = until {
             return Ok(self.revoke(at, (command, force), until, events));
@@ -52,7 +52,7 @@ impl Machine {
     }
 
     /// The grant that an operator takes, and its latest end if it is revoked. Changes nothing.
-    pub(super) fn judge_force(
+    pub(super) fn plan_force(
         &self,
         zone: ZoneId,
         force: &Force,

@@ -511,7 +511,7 @@ impl Machine {
     }
 
     /// The events of the selected locks of a zone after a position, or the latest ones.
-    pub(crate) fn past(
+    pub(crate) fn event_page(
         &self,
         zone: ZoneId,
         after: Option<EventId>,

@@ -171,7 +171,7 @@ impl Machine {
     }
 
     /// Decides whether a new indirect claim is served at once, waits, or is refused.
-    pub(super) fn judge_indirect(
+    pub(super) fn plan_indirect(
         &self,
         (command, acquire): (&Command, &Acquire),
         (asked, queue_key): (&Parts, QueueKey),
@@ -211,7 +211,7 @@ impl Machine {
     ) -> Result<(Answer, Option<Outcome>), Refusal> {
         let (zone, asked, mut passed) = (command.zone, acquire.asked(), 0);
         let queue_key = QueueKey::of_claim(self.stamp, acquire.priority, origin.ticket());
-        let judged = self.judge_indirect((command, acquire), (&asked, queue_key), &mut passed);
+        let judged = self.plan_indirect((command, acquire), (&asked, queue_key), &mut passed);
         self.budget.spend_visits(passed);
         let resolved = judged?;
         let mut options = self.options_of(command, acquire, from.session());
@@ -243,7 +243,7 @@ impl Machine {
         queue_key: QueueKey,
     ) -> Result<DryRun, Refusal> {
         let resolved =
-            self.judge_indirect((command, acquire), (&acquire.asked(), queue_key), &mut 0);
+            self.plan_indirect((command, acquire), (&acquire.asked(), queue_key), &mut 0);
         Ok(match resolved? {
             Resolved::Free { parts, .. } => DryRun::Get(visible(parts)),
             Resolved::Blocked(part) => {

@@ -136,7 +136,7 @@ impl Machine {
     }
 
     /// The record that a limit would have, and whether it is new.
-    pub(super) fn judge_limit(
+    pub(super) fn plan_limit(
         &self,
         zone: ZoneId,
         (name, group, max): (&str, &Group, Option<u32>),
@@ -173,7 +173,7 @@ impl Machine {
         limit: (&str, &Group, Option<u32>),
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let (limit, is_new) = self.judge_limit(zone, limit)?;
+        let (limit, is_new) = self.plan_limit(zone, limit)?;
         if is_new && limit.overrides().is_some() {
             self.take_out_overridden(&limit);
         }

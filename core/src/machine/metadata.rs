@@ -126,7 +126,7 @@ impl Machine {
         write: &Write,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let new = self.judge_write(origin, command.zone, write)?;
+        let new = self.plan_write(origin, command.zone, write)?;
         let old = self.metadata.get(new.zone, &new.key).map(|old| old.version);
         let version = new.version;
         self.metadata.put(new);
@@ -138,7 +138,7 @@ impl Machine {
     }
 
     /// Computes the effect of a write without applying it.
-    pub(super) fn judge_write(
+    pub(super) fn plan_write(
         &self,
         origin: Origin,
         zone: ZoneId,
@@ -148,7 +148,7 @@ impl Machine {
         if let Some(fence) = write.fence {
             self.living_grant(zone, &write.key, fence)?;
         }
-        let card = self.card_or_blank(zone, key);
+        let card = self.metadata_or_blank(zone, key);
         let now = card.version;
         if write.expect.is_some_and(|expect| expect != now) {
             return Err(Refusal::VersionMoved { now });
@@ -163,7 +163,7 @@ impl Machine {
     }
 
     /// A copy of the data on a lock, to be changed.
-    pub(super) fn card_or_blank(&self, zone: ZoneId, key: &[u8]) -> LockMetadata {
+    pub(super) fn metadata_or_blank(&self, zone: ZoneId, key: &[u8]) -> LockMetadata {
         let card = self.metadata.get(zone, key).cloned();
         card.unwrap_or_else(|| LockMetadata::blank(zone, key))
     }

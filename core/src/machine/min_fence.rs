@@ -21,19 +21,19 @@ impl Machine {
         key: &Key,
         fence: Option<Fence>,
     ) -> Result<Answer, Refusal> {
-        self.metadata.put(self.judge_pass(zone, key, fence)?);
+        self.metadata.put(self.plan_pass(zone, key, fence)?);
         let gate = fence.unwrap_or_default();
         Ok(Answer::Passed { gate })
     }
 
     /// Computes the new state of the gate without applying it.
-    pub(super) fn judge_pass(
+    pub(super) fn plan_pass(
         &self,
         zone: ZoneId,
         key: &Key,
         fence: Option<Fence>,
     ) -> Result<LockMetadata, Refusal> {
-        let card = self.card_or_blank(zone, key.as_bytes());
+        let card = self.metadata_or_blank(zone, key.as_bytes());
         if let Some(fence) = fence {
             // A fence above all granted ones would keep out every holder.
             let given = self.zones.get(&zone).map(|zone| zone.fence);

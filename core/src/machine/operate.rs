@@ -114,7 +114,7 @@ impl Machine {
             Operation::Convert(convert) => return self.foresee_conversion(zone, convert, session),
             Operation::Release { key, fence, all } => {
                 let is_known = command.client != Client::None;
-                match self.judge_release((zone, key, *fence), *all, is_known)? {
+                match self.plan_release((zone, key, *fence), *all, is_known)? {
                     Released::Grant(at) => vec![at],
                     Released::Entry(_) | Released::Already(_) => vec![],
                 }
@@ -122,7 +122,7 @@ impl Machine {
             Operation::Transfer { key, fence, to } => {
                 vec![self.transfer_target((zone, key, *fence), *to)?.0]
             }
-            Operation::Force(force) => vec![self.judge_force(zone, force)?.0],
+            Operation::Force(force) => vec![self.plan_force(zone, force)?.0],
             Operation::Kill(Kill { session, .. }) => {
                 let found = self.session_of(zone, *session);
                 self.ended_with(found.ok_or(Refusal::NoSuchSession)?)
@@ -131,26 +131,26 @@ impl Machine {
                 self.ended_with(self.living_session(zone, *session)?)
             }
             Operation::KeepAlive { session } => none(self.living_session(zone, *session)?),
-            Operation::Renew { key, fence, .. } => none(self.judge_renewal(zone, key, *fence)?),
+            Operation::Renew { key, fence, .. } => none(self.plan_renewal(zone, key, *fence)?),
             Operation::Cancel { ticket } => none(self.ticket_to_cancel(zone, *ticket, session)?),
             Operation::OpenSession { identifier, .. } => {
-                none(self.judge_session(command, identifier)?)
+                none(self.plan_session(command, identifier)?)
             }
             Operation::Resize { key, .. } => none(self.lock_with_permits(zone, key)?),
-            Operation::Write(write) => none(self.judge_write(origin, zone, write)?),
-            Operation::Pass { key, fence } => none(self.judge_pass(zone, key, *fence)?),
+            Operation::Write(write) => none(self.plan_write(origin, zone, write)?),
+            Operation::Pass { key, fence } => none(self.plan_pass(zone, key, *fence)?),
             Operation::SetLimit { name, group, max } => {
-                none(self.judge_limit(zone, (name, group, *max))?)
+                none(self.plan_limit(zone, (name, group, *max))?)
             }
             Operation::RemoveLimit { name } => none(self.limit_named(zone, name)?),
-            push @ Operation::Push { .. } => none(self.judge_push((origin, zone), Push::of(push))?),
+            push @ Operation::Push { .. } => none(self.plan_push((origin, zone), Push::of(push))?),
             Operation::Complete { key, fence } | Operation::FailAttempt { key, fence } => {
-                vec![self.judge_report((zone, key, *fence))?.0]
+                vec![self.plan_report((zone, key, *fence))?.0]
             }
             Operation::RetryItem { queue, item } | Operation::DropItem { queue, item } => {
                 none(self.idle_item(zone, queue, *item)?)
             }
-            Operation::Configure(change) => none(self.judge_change(origin, command, change)?),
+            Operation::Configure(change) => none(self.plan_change(origin, command, change)?),
             Operation::Confirm { .. }
             | Operation::Detach { .. }
             | Operation::CallerLeft { .. }
@@ -178,7 +178,7 @@ impl Machine {
         let (zone, session) = (command.zone, from.session());
         let found = self.look(zone, &acquire.parts, events);
         let delay_ms = u16::try_from(acquire.delay_ms).unwrap_or(u16::MAX);
-        if let Some(entered) = self.judge_reentry(session, &found, acquire) {
+        if let Some(entered) = self.plan_reentry(session, &found, acquire) {
             let grant = entered?;
             self.enter(grant, delay_ms);
             return Ok(self.granted(grant, self.parts_held(grant)));
@@ -195,7 +195,7 @@ impl Machine {
             user: &command.principal,
         };
         let mut visits = self.limits.deadlock_visits;
-        let judged = self.judge(&claim, &mut visits);
+        let judged = self.plan(&claim, &mut visits);
         self.spend_visits(visits);
         let judged = judged?;
         if let Judged::One(parts) = judged {
@@ -390,7 +390,7 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let is_known = !matches!(from, RequestSource::Anonymous);
-        let released = self.judge_release((zone, key, fence), all, is_known)?;
+        let released = self.plan_release((zone, key, fence), all, is_known)?;
         let (already, entered) = match released {
             Released::Already(None) => (true, 0),
             Released::Already(Some(dead)) => {
@@ -420,7 +420,7 @@ impl Machine {
     }
 
     /// What a release would end, without changing anything.
-    pub(super) fn judge_release(
+    pub(super) fn plan_release(
         &self,
         (zone, key, fence): (ZoneId, &Key, Fence),
         all: bool,

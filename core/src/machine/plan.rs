@@ -53,7 +53,7 @@ impl Acquire {
 impl Machine {
     /// Decides whether a claim is served at once, waits, or is refused, without changing anything.
     /// The waits that a search for a deadlock follows are taken from `visits`.
-    pub(super) fn judge(
+    pub(super) fn plan(
         &self,
         claim: &ClaimToDecide<'_>,
         visits: &mut usize,
@@ -92,7 +92,7 @@ impl Machine {
             return Ok(Judged::Free);
         }
         if !is_any {
-            let newcomer = NewClaim {
+            let new_claim = NewClaim {
                 queue_key,
                 session: claim.session,
                 name: claim.name,
@@ -100,7 +100,7 @@ impl Machine {
                 reentrant: acquire.reentrant,
                 converts: None,
             };
-            self.refuse_deadlock(newcomer, visits)?;
+            self.refuse_deadlock(new_claim, visits)?;
         }
         Ok(Judged::Waits)
     }

@@ -106,7 +106,7 @@ impl Machine {
             let parts = convert.parts.count();
             convert.wait_ms > 0 && self.exceeded(zone, parts, false).is_some()
         } else if let Operation::OpenSession { identifier, .. } = &command.operation {
-            let judged = self.judge_session(command, identifier);
+            let judged = self.plan_session(command, identifier);
             matches!(judged, Err(Refusal::Quota { .. }))
         } else {
             false

@@ -63,7 +63,7 @@ impl Machine {
 
     /// Decides a re-entrant claim if its session already holds some of the keys by a re-entrant
     /// grant. Returns the grant that it would enter. Changes nothing.
-    pub(super) fn judge_reentry(
+    pub(super) fn plan_reentry(
         &self,
         session: Option<Ref<Session>>,
         found: &[Option<Ref<Lock>>],
@@ -73,7 +73,7 @@ impl Machine {
         let shares = acquire.parts.iter().map(|part| PackedMode::of(part.mode));
         let wanted: Vec<_> = found.iter().copied().zip(shares).collect();
         let again = self.again(session, &wanted)?;
-        Some(self.judge_entry(again, &acquire.parts))
+        Some(self.plan_entry(again, &acquire.parts))
     }
 
     /// For a re-entrant ticket that is first in all of its queues: how much of the wanted locks its
@@ -114,7 +114,7 @@ impl Machine {
     ) {
         let ticket = self.tickets.at(at);
         let (asked, delay_ms) = (self.parts_wanted(ticket), ticket.delay_ms());
-        match self.judge_entry(again, &asked) {
+        match self.plan_entry(again, &asked) {
             Ok(grant) => {
                 self.enter(grant, delay_ms);
                 let ticket = self.leave(at);
@@ -137,7 +137,7 @@ impl Machine {
     }
 
     /// Returns the grant that a session may enter once more. Changes nothing.
-    fn judge_entry(&self, again: Reentry, asked: &Parts) -> Result<Ref<Grant>, Refusal> {
+    fn plan_entry(&self, again: Reentry, asked: &Parts) -> Result<Ref<Grant>, Refusal> {
         match again {
             Reentry::Covered(at)
                 if u32::from(self.grants.at(at).entered) >= self.limits.entries =>

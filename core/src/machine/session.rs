@@ -51,7 +51,7 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let zone = command.zone;
-        if let Some(dead) = self.judge_session(command, identifier)? {
+        if let Some(dead) = self.plan_session(command, identifier)? {
             self.end_session(dead, Ending::Expired, events);
         }
         let id = origin.session();
@@ -82,7 +82,7 @@ impl Machine {
 
     /// Decides whether a session can be opened. Returns the expired session that still has the same
     /// name, if any. Changes nothing.
-    pub(super) fn judge_session(
+    pub(super) fn plan_session(
         &self,
         command: &Command,
         identifier: &[u8],
@@ -187,12 +187,12 @@ impl Machine {
 
     /// When a lease ends if it is not renewed.
     pub(crate) fn lease_end(&self, zone: ZoneId, key: &Key, fence: Fence) -> Option<ClusterTime> {
-        let (_, deadline, _) = self.judge_renewal(zone, key, fence).ok()?;
+        let (_, deadline, _) = self.plan_renewal(zone, key, fence).ok()?;
         Some(deadline)
     }
 
     /// Returns the lease that a renewal extends, with its end and its ttl. Changes nothing.
-    pub(super) fn judge_renewal(
+    pub(super) fn plan_renewal(
         &self,
         zone: ZoneId,
         key: &Key,
@@ -212,7 +212,7 @@ impl Machine {
         follows: Option<ClusterTime>,
         clock: ClusterTime,
     ) -> Result<Answer, Refusal> {
-        let (at, deadline, ttl) = self.judge_renewal(zone, key, fence)?;
+        let (at, deadline, ttl) = self.plan_renewal(zone, key, fence)?;
         let revoked_until = self.grants.at(at).revoked_until();
         let new = ttl_ms.map_or(ttl, |new| u32::try_from(new).unwrap_or(u32::MAX));
         let ttl_ms = u64::from(new);

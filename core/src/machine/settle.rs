@@ -86,7 +86,7 @@ impl Machine {
             let lock = self.locks.named(command.zone, key.as_bytes());
             lock.is_some_and(|at| self.is_kept_by_the_dead(self.locks.at(at)))
         };
-        let is_blocked = || keys.iter().any(is_kept) && may_be_free(&self.forecast(command));
+        let is_blocked = || keys.iter().any(is_kept) && may_be_free(&self.dry_run(command));
         if self.is_behind() && (self.is_full_for(command) || is_blocked()) {
             return Err(Refusal::Outdated);
         }
@@ -200,8 +200,8 @@ impl Machine {
 
 /// Whether a command is refused because of what holds its locks. A command that would wait is not
 /// meant: it gets its position as things are.
-const fn may_be_free(forecast: &DryRun) -> bool {
-    match forecast {
+const fn may_be_free(outcome: &DryRun) -> bool {
+    match outcome {
         DryRun::Fail(refusal) => matches!(
             refusal,
             Refusal::Held { .. }

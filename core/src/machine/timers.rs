@@ -16,14 +16,14 @@ const NOWHERE: u32 = u32::MAX;
 pub(super) struct Timers<T> {
     heap: Vec<Ref<T>>,
     /// The position in the heap for each slot of the table.
-    places: Vec<u32>,
+    indexes: Vec<u32>,
 }
 
 impl<T> Default for Timers<T> {
     fn default() -> Self {
         Self {
             heap: Vec::new(),
-            places: Vec::new(),
+            indexes: Vec::new(),
         }
     }
 }
@@ -41,23 +41,23 @@ impl<T> Timers<T> {
 
     /// Whether this record has a deadline.
     pub(super) fn has(&self, at: Ref<T>) -> bool {
-        self.place(at).is_some()
+        self.index(at).is_some()
     }
 
     /// Adds or moves a record after its deadline was set. `key` returns its sort key.
     pub(super) fn set<K: Ord>(&mut self, at: Ref<T>, key: impl Fn(Ref<T>) -> K) {
-        let place = self.place(at).unwrap_or_else(|| {
+        let index = self.index(at).unwrap_or_else(|| {
             self.heap.push(at);
             self.heap.len() - 1
         });
-        let place = self.rise(place, at, &key);
-        self.sink(place, at, &key);
+        let index = self.rise(index, at, &key);
+        self.sink(index, at, &key);
     }
 
     /// Removes a record, if it is in the heap. Must be called before the record is removed from its
     /// table.
     pub(super) fn clear<K: Ord>(&mut self, at: Ref<T>, key: impl Fn(Ref<T>) -> K) {
-        let Some(place) = self.place(at) else {
+        let Some(index) = self.index(at) else {
             return;
         };
         self.note(at, NOWHERE);
@@ -65,65 +65,65 @@ impl<T> Timers<T> {
             return;
         };
         if last != at {
-            let place = self.rise(place, last, &key);
-            self.sink(place, last, &key);
+            let index = self.rise(index, last, &key);
+            self.sink(index, last, &key);
         }
     }
 
     /// Checks the order of the heap and the stored positions.
     pub(super) fn is_sound<K: Ord>(&self, key: impl Fn(Ref<T>) -> K) -> bool {
-        self.heap.iter().enumerate().all(|(place, at)| {
-            let parent = place
+        self.heap.iter().enumerate().all(|(index, at)| {
+            let parent = index
                 .checked_sub(1)
                 .and_then(|p| self.heap.get(p / CHILDREN));
-            self.place(*at) == Some(place) && parent.is_none_or(|parent| key(*parent) <= key(*at))
+            self.index(*at) == Some(index) && parent.is_none_or(|parent| key(*parent) <= key(*at))
         })
     }
 
-    fn place(&self, at: Ref<T>) -> Option<usize> {
-        let place = *self.places.get(at.slot())?;
-        if place == NOWHERE {
+    fn index(&self, at: Ref<T>) -> Option<usize> {
+        let index = *self.indexes.get(at.slot())?;
+        if index == NOWHERE {
             None
         } else {
-            usize::try_from(place).ok()
+            usize::try_from(index).ok()
         }
     }
 
-    fn note(&mut self, at: Ref<T>, place: u32) {
-        if self.places.len() <= at.slot() {
-            self.places.resize(at.slot() + 1, NOWHERE);
+    fn note(&mut self, at: Ref<T>, index: u32) {
+        if self.indexes.len() <= at.slot() {
+            self.indexes.resize(at.slot() + 1, NOWHERE);
         }
-        if let Some(noted) = self.places.get_mut(at.slot()) {
-            *noted = place;
+        if let Some(noted) = self.indexes.get_mut(at.slot()) {
+            *noted = index;
         }
     }
 
-    fn put(&mut self, place: usize, at: Ref<T>) {
-        if let Some(stands) = self.heap.get_mut(place) {
+    fn put(&mut self, index: usize, at: Ref<T>) {
+        if let Some(stands) = self.heap.get_mut(index) {
             *stands = at;
         }
-        self.note(at, u32::try_from(place).unwrap_or(NOWHERE));
+        self.note(at, u32::try_from(index).unwrap_or(NOWHERE));
     }
 
     fn rise<K: Ord>(&mut self, from: usize, at: Ref<T>, key: &impl Fn(Ref<T>) -> K) -> usize {
-        let mut place = from;
+        let mut index = from;
         let mine = key(at);
-        while let Some(above) = place.checked_sub(1).map(|place| place / CHILDREN)
+        while let Some(above) = index.checked_sub(1).map(|index| index / CHILDREN)
             && let Some(parent) = self.heap.get(above).copied()
             && mine < key(parent)
         {
-            self.put(place, parent);
-            place = above;
+            self.put(index, parent);
+            index = above;
         }
-        self.put(place, at);
-        place
+        self.put(index, at);
+        index
     }
 
     fn sink<K: Ord>(&mut self, from: usize, at: Ref<T>, key: &impl Fn(Ref<T>) -> K) {
-        let mut place = from;
+        let mut index = from;
         let mine = key(at);
         loop {
-            let first = place * CHILDREN + 1;
+            let first = index * CHILDREN + 1;
             let end = self.heap.len().min(first + CHILDREN);
             let children = self.heap.get(first..end).unwrap_or_default();
             let least = (first..)
@@ -135,10 +135,10 @@ impl<T> Timers<T> {
             if mine <= key(child) {
                 break;
             }
-            self.put(place, child);
-            place = below;
+            self.put(index, child);
+            index = below;
         }
-        self.put(place, at);
+        self.put(index, at);
     }
 }
 

@@ -19,7 +19,7 @@ use super::list::RingLinks;
 use super::state::{Expiry, Grant, GrantState, Outcome, Requester, Session, Ticket, Told};
 use super::table::Ref;
 use crate::ids::ZoneId;
-use crate::limits::{ANSWERED_MAX, PLACE_KEPT};
+use crate::limits::{ANSWERED_MAX, POSITION_KEPT};
 use crate::time::ClusterTime;
 use alloc::boxed::Box;
 use alloc::vec;
@@ -72,7 +72,7 @@ impl Machine {
         if let Some(session) = unheard.session.and_then(|id| self.session_of(zone, id)) {
             self.end_with(at, session);
         } else {
-            self.end_static_at(at, self.stamp.plus(PLACE_KEPT), Vec::new());
+            self.end_static_at(at, self.stamp.plus(POSITION_KEPT), Vec::new());
         }
         let end = self.end_of(self.grants.at(at));
         Ok(Answer::Renewed {
@@ -140,8 +140,8 @@ impl Machine {
             | GrantState::Revoked(_)
             | GrantState::Lost { .. } => return,
         };
-        let place = requests.partition_point(|known| *known < command.command_id);
-        requests.insert(place, command.command_id);
+        let index = requests.partition_point(|known| *known < command.command_id);
+        requests.insert(index, command.command_id);
         self.end_static_at(at, ClusterTime::MAX, requests);
     }
 

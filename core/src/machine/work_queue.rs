@@ -73,7 +73,7 @@ impl<'a> Push<'a> {
 
 impl Machine {
     /// The item that a push would store, and the last item of its channel if the push replaces that.
-    pub(super) fn judge_push(
+    pub(super) fn plan_push(
         &self,
         (origin, zone): (Origin, ZoneId),
         push: Push<'_>,
@@ -134,7 +134,7 @@ impl Machine {
         push: Push<'_>,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let (new, last) = self.judge_push((origin, zone), push)?;
+        let (new, last) = self.plan_push((origin, zone), push)?;
         let (at, replaced) = match last {
             Some(at) if self.items.at(at).state != ItemState::Taken => {
                 self.items.change(at, |old| old.update(new));
@@ -198,7 +198,7 @@ impl Machine {
     }
 
     /// The grant that a worker reports on, and its item.
-    pub(super) fn judge_report(
+    pub(super) fn plan_report(
         &self,
         (zone, key, fence): (ZoneId, &Key, Fence),
     ) -> Result<(Ref<Grant>, Ref<Item>), Refusal> {
@@ -214,7 +214,7 @@ impl Machine {
         is_done: bool,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let (grant, at) = self.judge_report(proved)?;
+        let (grant, at) = self.plan_report(proved)?;
         let item = self.items.at(at).id;
         let answer = if is_done {
             self.items.remove(at);

@@ -117,7 +117,7 @@ impl Node {
             self.tell(slot, event);
         }
         if has_new_rights {
-            self.judge_waiting();
+            self.reauthorize_waiters();
         }
     }
 
@@ -172,7 +172,7 @@ impl Node {
     /// locks meanwhile gets no grant. A caller that converts a grant is always answered: its old
     /// token is void, and it needs the new one to release the lock.
     fn tell_end(&mut self, slot: Slot, ticket: TicketId, answer: &Answer) {
-        let line = self.pending.ended(ticket);
+        let waiters = self.pending.ended(ticket);
         let abandoned = self.pending.was_abandoned(ticket);
         let granted = if let Answer::Granted(grant) = answer {
             Some(grant)
@@ -184,14 +184,14 @@ impl Node {
             && !self.machine.shared().takes_clients(self.config.me());
         // The last caller may have disconnected between the confirm and this event. Then no client
         // knows of the grant.
-        let mut unheard = abandoned.filter(|_| line.tags.is_empty());
+        let mut unheard = abandoned.filter(|_| waiters.tags.is_empty());
         let mut is_heard = false;
         // A report of a lost answer speaks for all that waited here, so none of several may make it.
-        let is_alone = line.tags.len() == 1;
-        for (tag, (client, who)) in line.tags {
-            let found = granted.filter(|_| !line.converts);
+        let is_alone = waiters.tags.len() == 1;
+        for (tag, (client, identity)) in waiters.tags {
+            let found = granted.filter(|_| !waiters.converts);
             let found = found.map(|grant| Found::Grant(grant.fence));
-            let barred = found.and_then(|found| self.why_barred((&who, line.zone), found));
+            let barred = found.and_then(|found| self.why_barred((&identity, waiters.zone), found));
             // A refusal says that nothing was changed, and only an anonymous grant is released at once.
             let barred = barred.map(|why| match client {
                 Client::None => why,
@@ -204,7 +204,7 @@ impl Node {
             } else {
                 is_heard = true;
                 let asked = (if is_alone { client } else { Client::None }, WAITED);
-                self.say((slot, line.zone), tag, asked, answer.clone());
+                self.say((slot, waiters.zone), tag, asked, answer.clone());
             }
         }
         if let (Some(client), Some(grant), false) = (unheard, granted, is_heard) {

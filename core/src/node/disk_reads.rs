@@ -93,7 +93,7 @@ pub(super) struct DiskReads {
     settled: Settled,
     /// Requests of peers in the order of their arrival. Each peer has at most one for entries, and
     /// a window of chunks.
-    wishes: VecDeque<(NodeId, PeerRequest)>,
+    requests: VecDeque<(NodeId, PeerRequest)>,
 }
 
 impl DiskReads {
@@ -109,26 +109,26 @@ impl DiskReads {
         }
     }
 
-    pub(super) fn wishes(&self) -> usize {
-        self.wishes.len()
+    pub(super) fn requests(&self) -> usize {
+        self.requests.len()
     }
 
     /// Queues a request for entries. It replaces an earlier one of the same peer.
     pub(super) fn want_entries(&mut self, peer: NodeId, from: Slot) {
-        let is_older = |wish: &(NodeId, PeerRequest)| {
-            wish.0 == peer && matches!(wish.1, PeerRequest::Entries(_))
+        let is_older = |request: &(NodeId, PeerRequest)| {
+            request.0 == peer && matches!(request.1, PeerRequest::Entries(_))
         };
-        self.wishes.retain(|wish| !is_older(wish));
-        self.wishes.push_back((peer, PeerRequest::Entries(from)));
+        self.requests.retain(|request| !is_older(request));
+        self.requests.push_back((peer, PeerRequest::Entries(from)));
     }
 
     /// Queues a request for a chunk. A peer that exceeds its window gets no answer, and asks again.
     pub(super) fn want_chunk(&mut self, peer: NodeId, id: SnapshotId, index: u32) {
-        let wish = (peer, PeerRequest::Chunk(id, index));
-        let chunks = self.wishes.iter().filter(|known| known.0 == peer).count();
+        let request = (peer, PeerRequest::Chunk(id, index));
+        let chunks = self.requests.iter().filter(|known| known.0 == peer).count();
         let window = usize::try_from(SNAPSHOT_WINDOW).unwrap_or(usize::MAX);
-        if chunks <= window && !self.wishes.contains(&wish) {
-            self.wishes.push_back(wish);
+        if chunks <= window && !self.requests.contains(&request) {
+            self.requests.push_back(request);
         }
     }
 
@@ -156,13 +156,13 @@ impl DiskReads {
 
     /// The next request that can start now, because no read of the same kind is in progress.
     fn next_request(&mut self) -> Option<(NodeId, PeerRequest)> {
-        let mut wishes = self.wishes.iter();
-        let at = wishes.position(|(_, wish)| self.is_free(wish))?;
-        self.wishes.remove(at)
+        let mut requests = self.requests.iter();
+        let at = requests.position(|(_, request)| self.is_free(request))?;
+        self.requests.remove(at)
     }
 
-    const fn is_free(&self, wish: &PeerRequest) -> bool {
-        match wish {
+    const fn is_free(&self, request: &PeerRequest) -> bool {
+        match request {
             PeerRequest::Entries(_) => self.reading.is_none(),
             PeerRequest::Chunk(..) => self.chunk.is_none(),
         }
@@ -170,7 +170,9 @@ impl DiskReads {
 
     /// When the bucket has bytes again, if a request waits for that.
     pub(super) fn wake_at(&self) -> Option<HostTime> {
-        self.wishes.iter().find(|(_, wish)| self.is_free(wish))?;
+        self.requests
+            .iter()
+            .find(|(_, request)| self.is_free(request))?;
         let excess = self
             .spent
             .saturating_add(1)
@@ -202,11 +204,11 @@ impl Node {
         {
             self.read_log(ReadFor::Own, from);
         }
-        while !self.disk_reads.wishes.is_empty()
+        while !self.disk_reads.requests.is_empty()
             && self.disk_reads.may_give(self.now)
-            && let Some((peer, wish)) = self.disk_reads.next_request()
+            && let Some((peer, request)) = self.disk_reads.next_request()
         {
-            match wish {
+            match request {
                 PeerRequest::Entries(from) => self.give_entries(peer, from),
                 PeerRequest::Chunk(id, index) => {
                     self.disk_reads.chunk = Some((peer, id, index));

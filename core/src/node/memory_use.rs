@@ -2,11 +2,11 @@
 
 use super::earlier::OPEN_MAX;
 use super::{Load, Node};
-use crate::limits::{HELD_WORDS_MAX, MEMBERS_MAX};
+use crate::limits::{HELD_OUTPUTS_MAX, MEMBERS_MAX};
 use alloc::vec::Vec;
 
 /// Requests of peers that catch up: each member may want entries, and a window of chunks.
-const LAGGARDS_WISHES_MAX: usize = MEMBERS_MAX * 6;
+const CATCH_UP_REQUESTS_MAX: usize = MEMBERS_MAX * 6;
 
 impl Node {
     /// The length of each queue that others fill, with its limit. The locks have their own quotas
@@ -16,7 +16,7 @@ impl Node {
         // Each accepted request may have to wait for its ticket. The server's own commands, such as
         // the end of a ticket whose caller disconnected, are never refused.
         let both_max = queues.commands + queues.waiters;
-        let wishes = self.disk_reads.wishes();
+        let requests = self.disk_reads.requests();
         let mut loads = self.replica.load();
         loads.extend([
             // After a start, the server also gives up the queue entries of its earlier start, at
@@ -24,8 +24,8 @@ impl Node {
             of("requests", self.pending.commands(), both_max + OPEN_MAX),
             of("waiters", self.pending.waiters(), both_max),
             of("reads", self.reads.len(), queues.reads),
-            of("words that wait", self.outbox.words(), HELD_WORDS_MAX),
-            of("wishes of laggards", wishes, LAGGARDS_WISHES_MAX),
+            of("held outputs", self.outbox.held_count(), HELD_OUTPUTS_MAX),
+            of("catch-up requests", requests, CATCH_UP_REQUESTS_MAX),
         ]);
         loads
     }

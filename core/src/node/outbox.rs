@@ -2,7 +2,7 @@
 
 use super::output::Output;
 use crate::ids::{Ballot, RecordNo};
-use crate::limits::HELD_WORDS_MAX;
+use crate::limits::HELD_OUTPUTS_MAX;
 use crate::replica::Until;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -28,7 +28,7 @@ impl Outbox {
     }
 
     /// How many outputs wait.
-    pub(super) fn words(&self) -> usize {
+    pub(super) fn held_count(&self) -> usize {
         let of_records = self.for_records.values().map(Vec::len);
         of_records.sum::<usize>() + self.for_promises.len()
     }
@@ -40,7 +40,7 @@ impl Outbox {
         if self.waits(until, &output) {
             return;
         }
-        if !self.is_durable(until) && self.words() >= HELD_WORDS_MAX {
+        if !self.is_durable(until) && self.held_count() >= HELD_OUTPUTS_MAX {
             // Drops the output as if the network had lost it: a peer that needs it asks again. The
             // newest output is dropped, because the oldest leaves first and may complete a
             // majority.
@@ -74,7 +74,7 @@ impl Outbox {
                 waiting.is_some_and(|waiting| waiting.contains(output))
             }
             Until::Promise(ballot) => {
-                let is_same = |(of, word): &(Ballot, Output)| *of == ballot && word == output;
+                let is_same = |(of, held): &(Ballot, Output)| *of == ballot && held == output;
                 self.for_promises.iter().any(is_same)
             }
         }

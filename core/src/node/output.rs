@@ -397,7 +397,7 @@ pub enum Reply {
     /// The grants and claims of one session.
     SessionContents {
         /// The grants and claims, or the refusal if there is no such session.
-        belongings: Result<SessionContents, Refusal>,
+        contents: Result<SessionContents, Refusal>,
         /// The tokens of the grants, in the same order.
         tokens: Vec<Token>,
         /// The slot at which this is true.
@@ -473,10 +473,10 @@ pub enum Reply {
         /// The leader's agreed time when it was asked.
         stamp: ClusterTime,
     },
-    /// The forecast for a claim.
+    /// The dry run of a claim.
     DryRun {
         /// What would happen to it.
-        forecast: DryRun,
+        outcome: DryRun,
         /// The slot at which this is true.
         slot: Slot,
         /// The leader's agreed time when it was asked.
@@ -485,7 +485,7 @@ pub enum Reply {
     /// Past events of some locks.
     Events {
         /// The events.
-        past: EventPage,
+        page: EventPage,
         /// The last slot that the server has applied.
         slot: Slot,
         /// The agreed time at that slot, to compute how long ago an event was.

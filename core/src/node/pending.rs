@@ -162,10 +162,11 @@ impl PendingCommands {
 
     /// A caller waits for a ticket, with the request of this number.
     pub(super) fn wait(&mut self, ticket: TicketId, tag: Tag, caller: &ReplyTo, number: u64) {
-        let line = self.tickets.entry(ticket).or_default();
-        (line.zone, line.converts) = (caller.zone, caller.converts);
-        line.last = line.last.max(number);
-        line.tags
+        let waiters = self.tickets.entry(ticket).or_default();
+        (waiters.zone, waiters.converts) = (caller.zone, caller.converts);
+        waiters.last = waiters.last.max(number);
+        waiters
+            .tags
             .insert(tag, (caller.client, caller.identity.clone()));
         self.tickets_by_tag.insert(tag, ticket);
     }
@@ -173,20 +174,20 @@ impl PendingCommands {
     /// A later request for a ticket has lost its caller, but other callers wait for the ticket
     /// here. When they disconnect, this request must count as left too.
     pub(super) fn hear_late(&mut self, ticket: TicketId, number: u64) {
-        if let Some(line) = self.tickets.get_mut(&ticket) {
-            line.last = line.last.max(number);
+        if let Some(waiters) = self.tickets.get_mut(&ticket) {
+            waiters.last = waiters.last.max(number);
         }
     }
 
     /// The zone of a ticket for which a caller of this server waits.
     pub(super) fn zone_of_waiter(&self, ticket: TicketId) -> Option<ZoneId> {
-        self.tickets.get(&ticket).map(|line| line.zone)
+        self.tickets.get(&ticket).map(|waiters| waiters.zone)
     }
 
     /// Removes a ticket that ended, and returns its callers.
     pub(super) fn ended(&mut self, ticket: TicketId) -> TicketWaiters {
-        let line = self.tickets.remove(&ticket).unwrap_or_default();
-        for tag in line.tags.keys() {
+        let waiters = self.tickets.remove(&ticket).unwrap_or_default();
+        for tag in waiters.tags.keys() {
             self.tickets_by_tag.remove(tag);
             // A caller that leaves hears of this end instead.
             let report = self.by_tag.remove(tag);
@@ -194,7 +195,7 @@ impl PendingCommands {
                 waiting.caller.tag = None;
             }
         }
-        line
+        waiters
     }
 
     /// A caller waits for the answer to the latest command, which reports that it leaves.
@@ -219,13 +220,13 @@ impl PendingCommands {
     /// A caller waits for no ticket any more. The end of the ticket may still come with a grant.
     pub(super) fn let_go(&mut self, tag: Tag) {
         let ticket = self.tickets_by_tag.remove(&tag);
-        let Some((ticket, line)) = ticket.and_then(|at| Some((at, self.tickets.get_mut(&at)?)))
+        let Some((ticket, waiters)) = ticket.and_then(|at| Some((at, self.tickets.get_mut(&at)?)))
         else {
             return;
         };
-        let caller = line.tags.remove(&tag);
-        let (zone, converts) = (line.zone, line.converts);
-        if !line.tags.is_empty() {
+        let caller = waiters.tags.remove(&tag);
+        let (zone, converts) = (waiters.zone, waiters.converts);
+        if !waiters.tags.is_empty() {
             return;
         }
         self.tickets.remove(&ticket);
@@ -250,13 +251,13 @@ impl PendingCommands {
             }
         }
         let ticket = *self.tickets_by_tag.get(&tag)?;
-        let line = self.tickets.get(&ticket)?;
-        let (client, _) = *line.tags.get(&tag)?;
-        let is_only = line.tags.len() == 1;
+        let waiters = self.tickets.get(&ticket)?;
+        let (client, _) = *waiters.tags.get(&tag)?;
+        let is_only = waiters.tags.len() == 1;
         let abandoned = AbandonedTicket {
-            zone: line.zone,
+            zone: waiters.zone,
             ticket,
-            last: if is_only { line.last } else { 0 },
+            last: if is_only { waiters.last } else { 0 },
             client,
         };
         if !returns {
@@ -311,7 +312,9 @@ impl PendingCommands {
     /// Every ticket for which a caller of this server waits.
     fn awaited(&self) -> Vec<(ZoneId, TicketId)> {
         let tickets = self.tickets.iter();
-        tickets.map(|(ticket, line)| (line.zone, *ticket)).collect()
+        tickets
+            .map(|(ticket, waiters)| (waiters.zone, *ticket))
+            .collect()
     }
 
     pub(super) fn audit(&self) -> Result<(), &'static str> {
@@ -319,7 +322,7 @@ impl PendingCommands {
         if tags.count() != self.by_tag.len() {
             return Err("a command's caller is not in the index");
         }
-        let waiters: usize = self.tickets.values().map(|line| line.tags.len()).sum();
+        let waiters: usize = self.tickets.values().map(|of| of.tags.len()).sum();
         if waiters != self.tickets_by_tag.len() {
             return Err("a ticket's waiter is not in the index");
         }
@@ -474,7 +477,7 @@ impl Node {
         }
         self.leave_skipped();
         self.say_unknown(unknown);
-        self.judge_waiting();
+        self.reauthorize_waiters();
     }
 
     /// Removes commands that the log treats as done, though no answer came or will come. Returns

@@ -57,7 +57,7 @@ impl PeerReports {
         if shared.member(peer).is_none() {
             return;
         }
-        let is_ahead = shared.judge(mark) == ConfigRelation::Ahead;
+        let is_ahead = shared.relation_of(mark) == ConfigRelation::Ahead;
         let before = self.heard.get(&peer).and_then(|heard| heard.ahead_since);
         let heard = PeerReport {
             at: now,
@@ -85,7 +85,7 @@ impl PeerReports {
     /// Whether a peer that this server hears has a newer configuration.
     pub(super) fn knows_newer(&self, now: HostTime, shared: &Shared) -> bool {
         let mut recent = self.recent(now);
-        recent.any(|(_, heard)| shared.judge(heard.mark) == ConfigRelation::Ahead)
+        recent.any(|(_, heard)| shared.relation_of(heard.mark) == ConfigRelation::Ahead)
     }
 
     /// Why this server takes no clients. None if it does.
@@ -94,23 +94,23 @@ impl PeerReports {
             return Some(NotReady::Draining);
         }
         // This server counts as a member that agrees.
-        let (mut members, mut agree, mut odd) = (1, 1, None);
+        let (mut members, mut agree, mut mismatch) = (1, 1, None);
         for (_, heard) in self.recent(now) {
             members += 1;
-            match shared.judge(heard.mark) {
+            match shared.relation_of(heard.mark) {
                 ConfigRelation::Same | ConfigRelation::Behind => agree += 1,
-                ConfigRelation::Forked => odd = Some(NotReady::Forked { other: heard.mark }),
+                ConfigRelation::Forked => mismatch = Some(NotReady::Forked { other: heard.mark }),
                 ConfigRelation::Ahead => {
                     let since = heard.ahead_since.unwrap_or(now);
                     if now.since(since) >= CONFIG_PATIENCE {
-                        odd = odd.or(Some(NotReady::Behind { newer: heard.mark }));
+                        mismatch = mismatch.or(Some(NotReady::Behind { newer: heard.mark }));
                     }
                 }
             }
         }
         // A single peer with another configuration does not stop a quorum that agrees.
-        if agree < quorum && odd.is_some() {
-            return odd;
+        if agree < quorum && mismatch.is_some() {
+            return mismatch;
         }
         let wanted = usize::from(shared.policy().members_min);
         (members < wanted).then_some(NotReady::Alone { members, wanted })

@@ -207,21 +207,21 @@ impl Node {
                 Reply::Position { place, slot, stamp }
             }
             Query::Explain(command) => Reply::DryRun {
-                forecast: self.foresee(command, sight),
+                outcome: self.foresee(command, sight),
                 slot,
                 stamp,
             },
-            Query::Sessions(roster) => Reply::Sessions {
-                page: query::sessions(&self.machine, zone, roster, sight, stamp),
+            Query::Sessions(query) => Reply::Sessions {
+                page: query::sessions(&self.machine, zone, query, sight, stamp),
                 slot,
             },
             Query::SessionContents { session, after } => {
                 let whose = (zone, *session);
-                let belongings = query::belongings(&self.machine, whose, *after, stamp);
-                let grants = belongings.iter().flat_map(|of| &of.grants);
+                let contents = query::session_contents(&self.machine, whose, *after, stamp);
+                let grants = contents.iter().flat_map(|of| &of.grants);
                 Reply::SessionContents {
                     tokens: grants.map(|grant| self.proofs.of_grant(grant)).collect(),
-                    belongings,
+                    contents,
                     slot,
                 }
             }
@@ -241,8 +241,8 @@ impl Node {
                 let page = query::queues(&self.machine, (zone, paging), sight, stamp);
                 Reply::Queues { page, slot, stamp }
             }
-            Query::Events(recall) => Reply::Events {
-                past: query::event_page(&self.machine, zone, recall, sight),
+            Query::Events(query) => Reply::Events {
+                page: query::event_page(&self.machine, zone, query, sight),
                 slot,
                 stamp,
             },
@@ -278,11 +278,11 @@ impl Node {
     }
 
     fn foresee(&self, command: &Command, sight: &Reach<'_>) -> DryRun {
-        let mut forecast = self.machine.forecast(command);
-        if let DryRun::Fail(refusal) = &mut forecast {
+        let mut outcome = self.machine.dry_run(command);
+        if let DryRun::Fail(refusal) = &mut outcome {
             leave_out_others(refusal, sight);
         }
-        forecast
+        outcome
     }
 
     pub(super) fn tick_reads(&mut self) {

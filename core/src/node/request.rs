@@ -63,8 +63,8 @@ impl Node {
         }
         let rates = self.rates_for(&user, (zone, client_of(&user, request.client)), ask);
         self.attach_early(zone, tag, ask);
-        let who = request.identity();
-        let by = (&who, zone);
+        let identity = request.identity();
+        let by = (&identity, zone);
         let to_check = request
             .depends_on_rights()
             .then(|| Box::new(request.clone()));
@@ -74,7 +74,7 @@ impl Node {
                     tag: Some(tag),
                     zone,
                     client: client_of(&user, request.client),
-                    identity: who,
+                    identity,
                     to_check,
                     is_request: true,
                     converts: matches!(operation, Operation::Convert(_)),
@@ -99,8 +99,8 @@ impl Node {
         is_stale: bool,
     ) -> Result<(), Stop> {
         let zone = request.zone;
-        let who = request.identity();
-        let by = (&who, zone);
+        let identity = request.identity();
+        let by = (&identity, zone);
         let Handling::Propose(operation) = self.plan(by, request.ask)? else {
             return Err(Failure::Invalid(NOT_EXPLAINED).into());
         };
@@ -139,7 +139,7 @@ impl Node {
     /// log gets no invalid commands, and applying an entry only compares values (rule 24).
     pub(super) fn plan(
         &self,
-        (who, zone): (&Identity, ZoneId),
+        (identity, zone): (&Identity, ZoneId),
         mut ask: Ask,
     ) -> Result<Handling, Stop> {
         if let Ask::OpenSession { identifier, .. } = &mut ask {
@@ -182,8 +182,8 @@ impl Node {
             Ask::Servers | Ask::Admin(Admin::HandOver { .. }) => {
                 return Ok(Handling::Say(self.servers()));
             }
-            Ask::Me => return Ok(Handling::Say(self.whoami(who))),
-            Ask::Elsewhere { ask, .. } => return self.plan_elsewhere(who, ask.inner()),
+            Ask::Me => return Ok(Handling::Say(self.whoami(identity))),
+            Ask::Elsewhere { ask, .. } => return self.plan_elsewhere(identity, ask.inner()),
         });
         self.check_level(operation.since())?;
         Ok(Handling::Propose(operation))
@@ -191,7 +191,7 @@ impl Node {
 
     /// The answer to a request for a zone that does not exist. A request that needs no rule gets
     /// the same answer as in an existing zone.
-    fn plan_elsewhere(&self, who: &Identity, ask: &Ask) -> Result<Handling, Stop> {
+    fn plan_elsewhere(&self, identity: &Identity, ask: &Ask) -> Result<Handling, Stop> {
         let is_proof = ask.gives_back().is_some()
             || matches!(
                 ask,
@@ -200,7 +200,7 @@ impl Node {
                     | Ask::Read(Query::SessionContents { .. })
             );
         if *ask == Ask::Me {
-            Ok(Handling::Say(self.whoami(who)))
+            Ok(Handling::Say(self.whoami(identity)))
         } else if *ask == Ask::Servers {
             Ok(Handling::Say(self.servers()))
         } else if is_proof {
@@ -360,14 +360,15 @@ impl Node {
     fn read(
         &mut self,
         tag: Tag,
-        (who, zone): (&Identity, ZoneId),
+        (identity, zone): (&Identity, ZoneId),
         query: Query,
     ) -> Result<(), Failure> {
         self.check_leader()?;
         if self.reads.len() >= self.limits.queues.reads {
             return Err(Failure::Busy);
         }
-        self.reads.ask(tag, (who.clone(), zone), query, self.now);
+        self.reads
+            .ask(tag, (identity.clone(), zone), query, self.now);
         Ok(())
     }
 }

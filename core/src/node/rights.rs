@@ -97,7 +97,7 @@ fn need(ask: &Ask) -> RequiredRight<'_> {
         }
         Ask::Read(query) | Ask::Stale(query) => right_for_query(query),
         Ask::Watch(watch) => match &watch.what {
-            Watched::Locks(recall) => need_of_scope(&recall.of),
+            Watched::Locks(query) => need_of_scope(&query.of),
             Watched::Position { ticket, .. } => with(Verb::Read, [], [Found::Ticket(*ticket)]),
         },
         Ask::Explain { ask, .. } | Ask::Elsewhere { ask, .. } => need(ask),
@@ -112,7 +112,7 @@ fn right_for_query(query: &Query) -> RequiredRight<'_> {
         Query::Snapshot => RequiredRight::Everything(Verb::Admin),
         Query::Inspect { key } => locks(Verb::Read, [key]),
         Query::Verify(verify) => locks(Verb::Read, [&verify.key]),
-        Query::Events(recall) => need_of_scope(&recall.of),
+        Query::Events(query) => need_of_scope(&query.of),
         Query::Position { ticket } => with(Verb::Read, [], [Found::Ticket(*ticket)]),
         Query::List(_) | Query::Sessions(_) | Query::Waiting(_) => locks(Verb::Read, []),
         Query::Limits(_) | Query::Items(_) | Query::Queues(_) => locks(Verb::Read, []),
@@ -223,11 +223,11 @@ impl Node {
             User::Local if enforcement == Enforcement::Warn => ("anonymous", true),
             User::Local | User::Itself => return Ok(Bytes::new()),
         };
-        let who = request.identity();
-        who.check(name).map_err(Failure::Invalid)?;
-        let name = who.name(name);
-        let logged = Bytes::copy_from_slice(who.name(user.name()).as_bytes());
-        let judged = self.judge((&name, &who), request.zone, &request.ask);
+        let identity = request.identity();
+        identity.check(name).map_err(Failure::Invalid)?;
+        let name = identity.name(name);
+        let logged = Bytes::copy_from_slice(identity.name(user.name()).as_bytes());
+        let judged = self.check_rights((&name, &identity), request.zone, &request.ask);
         let zone = self.machine.shared().zones().get(&request.zone);
         let (finding, result) = match judged {
             Ok(()) if !is_done && self.may_come((&name, request.zone), &request.ask) => {
@@ -273,9 +273,9 @@ impl Node {
             && !self.readiness.knows_newer(self.now, self.machine.shared())
     }
 
-    fn judge(
+    fn check_rights(
         &self,
-        (user, who): (&str, &Identity),
+        (user, identity): (&str, &Identity),
         zone: ZoneId,
         ask: &Ask,
     ) -> Result<(), Box<Denial>> {
@@ -286,18 +286,18 @@ impl Node {
         } else {
             (Some(zone), self.name_of(zone))
         };
-        let no = |verb, wish, said| {
+        let no = |verb, target, said| {
             let forbidden = Forbidden {
                 user: user.into(),
                 verb,
-                wish,
+                target,
                 zone: zone_name.clone(),
             };
             Err(Box::new(Denial { forbidden, said }))
         };
-        let (verb, named, found) = match self.need_of((user, who), zone, ask) {
+        let (verb, named, found) = match self.need_of((user, identity), zone, ask) {
             RequiredRight::Identity => return Ok(()),
-            RequiredRight::Secret if who.principal == Principal::Root => return Ok(()),
+            RequiredRight::Secret if identity.principal == Principal::Root => return Ok(()),
             RequiredRight::Secret => return no(Verb::Admin, DeniedTarget::LetIn, None),
             RequiredRight::Everything(verb) => {
                 let may = shared.rights().reach(user, verb, None).has_all();
@@ -324,7 +324,7 @@ impl Node {
         let is_meant = |lock: &[u8]| reach.has(lock);
         let other = found.into_iter().find_map(|found| {
             let lock = self.machine.lock_besides(zone, found, is_meant)?;
-            let is_known = self.knows((who, zone), found, ask);
+            let is_known = self.knows((identity, zone), found, ask);
             is_known.then_some((found, lock))
         });
         let Some((found, lock)) = other else {
@@ -354,7 +354,7 @@ impl Node {
     /// right. To cancel the claim of another client, they need the right to take locks from others.
     fn need_of<'a>(
         &self,
-        (user, who): (&str, &Identity),
+        (user, identity): (&str, &Identity),
         zone: Option<ZoneId>,
         ask: &'a Ask,
     ) -> RequiredRight<'a> {
@@ -364,14 +364,14 @@ impl Node {
         };
         // The log knows only whose grant is converted, and not which user asked for the conversion.
         if self.machine.waiting_user(zone, *ticket) == Some(user.as_bytes())
-            || self.pending.has_caller(*ticket, who)
+            || self.pending.has_caller(*ticket, identity)
         {
             return RequiredRight::Identity;
         }
         if let RequiredRight::Locks { verb, .. } = &mut need
             && self.machine.ticket(zone, *ticket).is_some()
             // A claim on hidden locks gets the same answer as one that never existed.
-            && !self.hides((who, zone), *ticket)
+            && !self.hides((identity, zone), *ticket)
         {
             *verb = Verb::Force;
         }
@@ -433,9 +433,9 @@ impl Node {
             (Found::HeldBy(_) | Found::Grant(_), _) => return None,
         };
         if matches!(ask, Ask::Explain { .. }) {
-            let forecast = DryRun::Fail(refusal);
+            let outcome = DryRun::Fail(refusal);
             return Some(Reply::DryRun {
-                forecast,
+                outcome,
                 slot,
                 stamp,
             });

@@ -19,7 +19,7 @@ impl Node {
         match space {
             Space::Enough => {
                 self.snapshots.retry_now(self.now);
-                self.replica.retry_wish();
+                self.replica.retry_snapshot_request();
             }
             Space::Low | Space::Full => self.truncate_to_newest(),
         }

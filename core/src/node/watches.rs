@@ -47,8 +47,8 @@ impl Watching {
 
     /// Records that nothing happened to the watched locks up to here.
     fn go_on(&mut self, from: EventId) {
-        if let Watched::Locks(recall) = &mut self.what {
-            recall.after = recall.after.max(Some(from));
+        if let Watched::Locks(query) = &mut self.what {
+            query.after = query.after.max(Some(from));
         }
     }
 }
@@ -130,9 +130,9 @@ impl Node {
     ) -> Result<(), Failure> {
         let applied = EventId::end_of(self.machine.applied());
         let mut what = watch.what;
-        if let Watched::Locks(recall) = &mut what {
+        if let Watched::Locks(query) = &mut what {
             // A client that watched at a server that is ahead misses nothing here.
-            recall.after.get_or_insert(applied);
+            query.after.get_or_insert(applied);
         }
         if let Break(reply) = self.search(by, &what) {
             self.reply(tag, reply);
@@ -158,7 +158,7 @@ impl Node {
     fn search(&self, by: (&Identity, ZoneId), what: &Watched) -> ControlFlow<Reply, EventId> {
         let zone = by.1;
         let asked = match what {
-            Watched::Locks(recall) => recall,
+            Watched::Locks(query) => query,
             Watched::Position { ticket, position } => {
                 let stands = self.machine.stands_at(zone, *ticket);
                 let stands = stands.filter(|_| !self.hides(by, *ticket));
@@ -171,11 +171,11 @@ impl Node {
             }
         };
         let sight = self.sight(by);
-        let past = event_page(&self.machine, zone, asked, &sight);
-        if past.transitions.is_empty() && !past.is_cut {
-            return Continue(past.upto);
+        let page = event_page(&self.machine, zone, asked, &sight);
+        if page.transitions.is_empty() && !page.is_cut {
+            return Continue(page.upto);
         }
-        Break(self.events_reply(past))
+        Break(self.events_reply(page))
     }
 
     fn position_reply(&self, by: (&Identity, ZoneId), ticket: TicketId) -> Reply {
@@ -193,9 +193,9 @@ impl Node {
         }
     }
 
-    fn events_reply(&self, past: EventPage) -> Reply {
+    fn events_reply(&self, page: EventPage) -> Reply {
         let (slot, stamp) = (self.machine.applied(), self.machine.stamp());
-        Reply::Events { past, slot, stamp }
+        Reply::Events { page, slot, stamp }
     }
 
     /// After entries were applied, answers the watchers of single locks now, and the others soon.
@@ -289,21 +289,21 @@ impl Node {
         if self.replica.leader().is_none() {
             return Reply::Failed(Failure::NoQuorum);
         }
-        let recall = match &watching.what {
-            Watched::Locks(recall) => recall,
+        let query = match &watching.what {
+            Watched::Locks(query) => query,
             Watched::Position { ticket, .. } => return self.position_reply(watching.by(), *ticket),
         };
         let upto = EventId::end_of(self.machine.applied());
-        let after = recall.after.unwrap_or_default();
-        let past = EventPage {
+        let after = query.after.unwrap_or_default();
+        let page = EventPage {
             // The search for a watcher of many locks may not have come this far yet.
-            upto: match recall.of {
+            upto: match query.of {
                 Scope::Lock(_) => upto.max(after),
                 Scope::Locks { .. } => after,
             },
             ..EventPage::default()
         };
-        self.events_reply(past)
+        self.events_reply(page)
     }
 
     /// Searches events for the watchers of many locks, one after another, as far as there is time.
@@ -322,9 +322,9 @@ impl Node {
                 continue; // the watcher has disconnected
             };
             looks += 1;
-            if let Watched::Locks(recall) = &watching.what {
+            if let Watched::Locks(query) = &watching.what {
                 let history = self.machine.history(watching.by.1);
-                let after = recall.after.unwrap_or_default();
+                let after = query.after.unwrap_or_default();
                 looks += history.map_or(0, |history| history.count_after(after));
             }
             self.look_for(tag);

@@ -42,14 +42,14 @@ impl Scope {
     }
 }
 
-/// The events of the locks that `recall` selects and `sight` includes. They are limited by
-/// `recall`, `HISTORY_PAGE_MAX` and `HISTORY_ANSWER_BYTES`.
+/// The events of the locks that `query` selects and `sight` includes. They are limited by
+/// `query`, `HISTORY_PAGE_MAX` and `HISTORY_ANSWER_BYTES`.
 pub fn event_page(
     machine: &Machine,
     zone: ZoneId,
-    recall: &EventQuery,
+    query: &EventQuery,
     sight: &Reach<'_>,
 ) -> EventPage {
-    let is_meant = |key: &[u8]| recall.of.has(key) && sight.has(key);
-    machine.past(zone, recall.after, recall.limit, is_meant)
+    let is_meant = |key: &[u8]| query.of.has(key) && sight.has(key);
+    machine.event_page(zone, query.after, query.limit, is_meant)
 }

@@ -91,25 +91,25 @@ pub struct SessionContents {
     pub waiting: Vec<WaitingView>,
 }
 
-/// The sessions of a zone that `roster` selects, at most its limit and `PAGE_MAX`. A reader with
+/// The sessions of a zone that `query` selects, at most its limit and `PAGE_MAX`. A reader with
 /// limited `sight` only gets sessions with a lock that it may see, and only those locks. The
 /// function walks all sessions and needs memory for one page.
 pub fn sessions(
     machine: &Machine,
     zone: ZoneId,
-    roster: &SessionQuery,
+    query: &SessionQuery,
     sight: &Reach<'_>,
     now: ClusterTime,
 ) -> SessionPage {
-    let limit = roster.limit.min(PAGE_MAX);
+    let limit = query.limit.min(PAGE_MAX);
     let is_seen = |id| {
         let is_hidden = |key: &[u8]| !sight.has(key);
         let seen = || machine.lock_besides(zone, Found::Session(id), is_hidden);
         sight.has_all() || seen().is_some()
     };
     let all = machine.sessions_of(zone);
-    let all = all.filter(|(id, name)| *id > roster.after && name.starts_with(&roster.prefix));
-    let all = all.filter(|(_, name)| roster.selects(name));
+    let all = all.filter(|(id, name)| *id > query.after && name.starts_with(&query.prefix));
+    let all = all.filter(|(_, name)| query.selects(name));
     let first = first(limit + 1, all.map(|(id, _)| id).filter(|id| is_seen(*id)));
     let views = first.iter();
     let views = views.filter_map(|id| {
@@ -131,7 +131,7 @@ pub fn sessions(
 
 /// The content of one session, with its grants after the fence `after`, or the reason why there is
 /// no such session.
-pub fn belongings(
+pub fn session_contents(
     machine: &Machine,
     (zone, id): (ZoneId, SessionId),
     after: Fence,

@@ -301,7 +301,7 @@ fn a_roster_is_in_order_and_pages_follow_each_other() {
         command(seq, open)
     });
     let machine = applied(&opened.collect::<Vec<_>>());
-    let mut roster = SessionQuery {
+    let mut query = SessionQuery {
         prefix: Bytes::from_static(b"host-"),
         limit: 2,
         ..SessionQuery::default()
@@ -311,7 +311,7 @@ fn a_roster_is_in_order_and_pages_follow_each_other() {
         let page = sessions(
             &machine,
             ZoneId::new(0),
-            &roster,
+            &query,
             &Reach::ALL,
             ClusterTime::ZERO,
         );
@@ -320,7 +320,7 @@ fn a_roster_is_in_order_and_pages_follow_each_other() {
         if !page.more {
             break;
         }
-        roster.after = page.sessions.last().unwrap().session;
+        query.after = page.sessions.last().unwrap().session;
     }
     assert_eq!(pages, [&["host-1", "host-2"][..], &["host-3"]]);
 }
@@ -494,7 +494,7 @@ fn a_session_hears_of_all_that_it_waits_with() {
         &claims.collect::<Vec<_>>(),
     );
     machine.apply(Slot::new(2), &entry, &mut Vec::new());
-    let of = belongings(
+    let of = session_contents(
         &machine,
         (zone, session),
         Fence::default(),

@@ -110,7 +110,7 @@ impl Preparing {
 
     /// The first slot that `voter` is to report, if it is time to ask it, or to ask it again. Only
     /// a voter that `has_promised` may be sending a long report, so only for it the pause doubles.
-    fn question(&mut self, voter: NodeId, has_promised: bool, now: HostTime) -> Option<Slot> {
+    fn first_slot(&mut self, voter: NodeId, has_promised: bool, now: HostTime) -> Option<Slot> {
         let missing = self.tally.missing(voter)?;
         let asked = match self.asked.get(&voter) {
             None => PrepareRetry {
@@ -292,9 +292,9 @@ impl Replica {
         for to in self.config.voters() {
             let peer = self.peers.get(&to);
             let has_promised = peer.is_some_and(|peer| peer.promised >= preparing.ballot);
-            let question = preparing.question(to, has_promised, self.now);
-            if question.is_some() || goes_on {
-                out.push(preparing.ask(to, question, goes_on));
+            let first_slot = preparing.first_slot(to, has_promised, self.now);
+            if first_slot.is_some() || goes_on {
+                out.push(preparing.ask(to, first_slot, goes_on));
             }
         }
     }

@@ -21,7 +21,7 @@ pub(super) struct CatchUp {
     source: Option<NodeId>,
     /// A server that is no peer in the known configuration, and last reported more decided slots
     /// than this one has.
-    stranger: Option<NodeId>,
+    unknown_peer: Option<NodeId>,
     /// How far the log was decided at the last check, and since when.
     decided: Slot,
     since: HostTime,
@@ -73,7 +73,7 @@ impl Replica {
     fn ask_catch_up(&mut self, out: &mut Vec<Effect>) {
         let from = self.log.decided().next();
         let known = self.catchup.source.take();
-        let others = || self.config.peers().chain(self.catchup.stranger);
+        let others = || self.config.peers().chain(self.catchup.unknown_peer);
         let count = u64::try_from(others().count()).unwrap_or(u64::MAX);
         let turn = self.rng.next().checked_rem(count);
         let index = turn.and_then(|index| usize::try_from(index).ok());
@@ -165,7 +165,7 @@ impl Replica {
             Message::Ping { decided, .. } => {
                 self.catchup.learn(from, decided);
                 let has_more = decided > self.log.decided();
-                self.catchup.stranger = has_more.then_some(from);
+                self.catchup.unknown_peer = has_more.then_some(from);
             }
             Message::Decided { .. }
             | Message::SnapshotOffer { .. }
@@ -180,7 +180,7 @@ impl Replica {
             | Message::Nack { .. }
             | Message::CatchUp { .. }
             | Message::SnapshotGet { .. }
-            | Message::SnapshotWish { .. }
+            | Message::SnapshotWanted { .. }
             | Message::ReadIndex { .. }
             | Message::ReadAt { .. }
             | Message::Forward { .. }

@@ -278,21 +278,21 @@ impl Replica {
     /// that hear a majority count. They are ordered by: fit and not draining, fit, longest log,
     /// preferred location, lowest number.
     fn rank(&self) -> u32 {
-        let place = |fit, decided, node| {
+        let rank = |fit, decided, node| {
             let stays = fit && !self.config.drains(node);
             (stays, fit, decided, self.prefers(node), Reverse(node))
         };
         // At the first start no server has had the time to hear a majority.
         let is_new = self.election.is_new;
         let is_fit = is_new || self.fitness().is_fit();
-        let me = place(is_fit, self.log.decided(), self.config.me());
+        let me = rank(is_fit, self.log.decided(), self.config.me());
         let gone = self.election.freshest.ballot.node;
         let better = |(node, peer): &(NodeId, &Peer)| {
             let fit = is_new || peer.fitness.is_fit();
             let can_try = is_new || peer.fitness.hears_quorum;
             let can_try = can_try && self.config.may_lead(*node);
             let is_there = *node != gone && self.hears(peer) && can_try;
-            is_there && place(fit, peer.decided, *node) > me
+            is_there && rank(fit, peer.decided, *node) > me
         };
         let better = self.voting_peers().filter(better);
         u32::try_from(better.count()).unwrap_or(u32::MAX)

@@ -458,6 +458,6 @@ impl Replica {
         if leading.is_lost(self.now, &self.log) {
             return self.follow(out);
         }
-        self.judge_clocks(out);
+        self.check_clocks(out);
     }
 }

@@ -71,8 +71,8 @@ impl Replica {
             let found = match to {
                 // A server that drains would give the lead back at once.
                 Some(to) => {
-                    let mut heirs = self.heirs();
-                    heirs.find(|(node, _)| *node == to && !self.config.drains(to))
+                    let mut successors = self.successors();
+                    successors.find(|(node, _)| *node == to && !self.config.drains(to))
                 }
                 None => self.best(|_| true),
             };
@@ -100,7 +100,7 @@ impl Replica {
 
     /// Compares the clocks of all servers and reports wrong ones. A leader whose own clock is wrong
     /// transfers its lead: a fast clock can be outvoted, a slow one cannot.
-    pub(super) fn judge_clocks(&mut self, out: &mut Vec<Effect>) {
+    pub(super) fn check_clocks(&mut self, out: &mut Vec<Effect>) {
         let (now, me) = (self.now, self.config.me());
         let Role::Leading(leading) = &mut self.role else {
             return;
@@ -115,7 +115,7 @@ impl Replica {
     }
 
     /// Fit peers that have all that this leader has, or will have it in a moment.
-    fn heirs(&self) -> impl Iterator<Item = (NodeId, &Peer)> {
+    fn successors(&self) -> impl Iterator<Item = (NodeId, &Peer)> {
         let lag_max = u64::try_from(OPEN_SLOTS_MAX).unwrap_or(u64::MAX);
         let lag = |node| self.role.leading()?.lag(node);
         self.fit_peers()
@@ -132,9 +132,10 @@ impl Replica {
 
     /// The best successor that `suits` and does not drain.
     fn best(&self, suits: impl Fn(&Peer) -> bool) -> Option<(NodeId, &Peer)> {
-        let heirs = self.heirs();
-        let heirs = heirs.filter(|(node, peer)| !self.config.drains(*node) && suits(peer));
-        heirs.max_by_key(|(node, peer)| {
+        let successors = self.successors();
+        let successors =
+            successors.filter(|(node, peer)| !self.config.drains(*node) && suits(peer));
+        successors.max_by_key(|(node, peer)| {
             let stands = self.prefers(*node);
             let failed = self.leader_history.failed_lately(*node, self.now);
             (
@@ -150,7 +151,7 @@ impl Replica {
     /// than draining.
     fn last_successor(&self) -> Option<NodeId> {
         let best = self.best(|_| true).map(|(successor, _)| successor);
-        best.or_else(|| self.heirs().next().map(|(successor, _)| successor))
+        best.or_else(|| self.successors().next().map(|(successor, _)| successor))
     }
 
     fn hand_over(&mut self, to: NodeId, why: Why, out: &mut Vec<Effect>) {
@@ -170,7 +171,7 @@ impl Replica {
         }
     }
 
-    fn watch_reign(&mut self) {
+    fn watch_leadership(&mut self) {
         let (known, alive) = (self.election.freshest().ballot, self.leader().is_some());
         let config = &self.config;
         let yields = |before, after| {
@@ -183,7 +184,7 @@ impl Replica {
     /// Gives up a transfer that took too long, and looks for a better leader.
     pub(super) fn tick_hand_over(&mut self, out: &mut Vec<Effect>) {
         let now = self.now;
-        self.watch_reign();
+        self.watch_leadership();
         let Role::Leading(leading) = &mut self.role else {
             return;
         };

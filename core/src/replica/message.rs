@@ -228,7 +228,7 @@ pub enum Message {
     },
     /// Asks for a snapshot of this slot or of a later one. The sender does not need it to go on. It
     /// cannot make snapshots, and keeps this one for other servers.
-    SnapshotWish {
+    SnapshotWanted {
         /// The lowest slot that the snapshot may have.
         from: Slot,
     },

@@ -13,7 +13,7 @@
 //!     │ SnapshotGet 90-a4 2 3 4 5  │                               │
 //!     ├──────────────────────────────────────────────────────────>│  equal ids are equal bytes
 //! ```
-//! A server that cannot make snapshots asks for one when one is due. It then sends `SnapshotWish`
+//! A server that cannot make snapshots asks for one when one is due. It then sends `SnapshotWanted`
 //! instead of `CatchUp`, keeps the snapshot for others, and goes on with its own log.
 //!
 //! This module only moves bytes. The node checks their content, and the replica's state changes
@@ -25,8 +25,8 @@ use super::{Effect, FetchedChunk, Replica};
 use crate::config::Membership;
 use crate::ids::{NodeId, Slot, SnapshotId};
 use crate::limits::{
-    SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNKS_OPEN, SNAPSHOT_WINDOW, SNAPSHOT_WISH_EVERY,
-    SNAPSHOT_WISH_WAIT_MAX, TRANSFER_PATIENCE,
+    SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNKS_OPEN, SNAPSHOT_REQUEST_EVERY, SNAPSHOT_REQUEST_WAIT_MAX,
+    SNAPSHOT_WINDOW, TRANSFER_PATIENCE,
 };
 use crate::time::HostTime;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -166,13 +166,13 @@ impl SnapshotRequest {
             ask_at,
             asked: None,
             rests_until: HostTime::ZERO,
-            rest: SNAPSHOT_WISH_EVERY,
+            rest: SNAPSHOT_REQUEST_EVERY,
         }
     }
 
     fn rest(&mut self, now: HostTime) {
         self.rest_until(now.plus(self.rest));
-        self.rest = (self.rest * 2).min(SNAPSHOT_WISH_WAIT_MAX);
+        self.rest = (self.rest * 2).min(SNAPSHOT_REQUEST_WAIT_MAX);
     }
 
     const fn rest_until(&mut self, until: HostTime) {
@@ -189,7 +189,7 @@ pub(super) struct SnapshotTransfer {
     /// The snapshots that peers are fetching.
     pins: Pins,
     incoming: Option<SnapshotDownload>,
-    wish: Option<SnapshotRequest>,
+    request: Option<SnapshotRequest>,
     /// The last snapshot could not be used. Nothing is fetched before this time.
     rests_until: Option<HostTime>,
 }
@@ -197,7 +197,7 @@ pub(super) struct SnapshotTransfer {
 impl SnapshotTransfer {
     pub(super) fn wake_at(&self) -> Option<HostTime> {
         let Some(incoming) = &self.incoming else {
-            return self.wish.map(|wish| wish.ask_at);
+            return self.request.map(|request| request.ask_at);
         };
         let waits = incoming.asked > incoming.next;
         waits.then(|| incoming.moved_at.plus(TRANSFER_PATIENCE))
@@ -211,9 +211,10 @@ impl SnapshotTransfer {
         })
     }
 
-    fn wishes_for(&self, id: SnapshotId, now: HostTime) -> bool {
-        let is_wished = |wish: SnapshotRequest| id.slot >= wish.from && now >= wish.rests_until;
-        self.wish.is_some_and(is_wished)
+    fn is_requested(&self, id: SnapshotId, now: HostTime) -> bool {
+        let is_due =
+            |request: SnapshotRequest| id.slot >= request.from && now >= request.rests_until;
+        self.request.is_some_and(is_due)
     }
 
     /// The number of chunks of the snapshot `id`, if this server has it.
@@ -236,23 +237,23 @@ impl Replica {
             transfer.older = transfer.newest.replace(DurableSnapshot { id, chunks });
             transfer.pins.on_newer();
         }
-        if let Some(wish) = transfer.wish.take_if(|wish| id.slot >= wish.from)
-            && wish.due > id.slot
+        if let Some(request) = transfer.request.take_if(|request| id.slot >= request.from)
+            && request.due > id.slot
         {
-            self.want_snapshot(wish.due);
+            self.want_snapshot(request.due);
         }
     }
 
     /// Asks peers for a snapshot of slot `due` or a later one, although this server's log is
     /// complete. Peers need a while to make theirs, so one of them is asked from time to time.
     pub fn want_snapshot(&mut self, due: Slot) {
-        if let Some(wish) = &mut self.transfer.wish {
-            wish.due = wish.due.max(due);
+        if let Some(request) = &mut self.transfer.request {
+            request.due = request.due.max(due);
             return;
         }
         if self.snapshot().is_none_or(|newest| newest.slot < due) {
-            let ask_at = self.now.plus(SNAPSHOT_WISH_EVERY);
-            self.transfer.wish = Some(SnapshotRequest::new(due, ask_at));
+            let ask_at = self.now.plus(SNAPSHOT_REQUEST_EVERY);
+            self.transfer.request = Some(SnapshotRequest::new(due, ask_at));
         }
     }
 
@@ -375,7 +376,7 @@ impl Replica {
 
     fn is_of_use(&self, Offer { id, chunks, .. }: Offer) -> bool {
         let rests = self.transfer.rests_until.is_some_and(|at| self.now < at);
-        let is_wanted = id.slot > self.log.decided() || self.transfer.wishes_for(id, self.now);
+        let is_wanted = id.slot > self.log.decided() || self.transfer.is_requested(id, self.now);
         is_wanted && chunks > 0 && !rests
     }
 
@@ -438,10 +439,10 @@ impl Replica {
 
     pub(super) fn tick_transfer(&mut self, out: &mut Vec<Effect>) {
         let Some(incoming) = &self.transfer.incoming else {
-            return self.tick_wish(out);
+            return self.tick_request(out);
         };
         let id = incoming.id;
-        if id.slot <= self.log.decided() && !self.transfer.wishes_for(id, self.now) {
+        if id.slot <= self.log.decided() && !self.transfer.is_requested(id, self.now) {
             return self.abandon(out); // the log has caught up without it
         }
         if self.transfer.wake_at().is_some_and(|at| at <= self.now) {
@@ -452,20 +453,20 @@ impl Replica {
         }
     }
 
-    fn tick_wish(&mut self, out: &mut Vec<Effect>) {
+    fn tick_request(&mut self, out: &mut Vec<Effect>) {
         let now = self.now;
-        let Some(wish) = &mut self.transfer.wish else {
+        let Some(request) = &mut self.transfer.request else {
             return;
         };
-        if now < wish.ask_at {
+        if now < request.ask_at {
             return;
         }
-        let later = self.config.peers().find(|peer| Some(*peer) > wish.asked);
-        wish.asked = later.or_else(|| self.config.peers().next());
-        wish.ask_at = now.plus(SNAPSHOT_WISH_EVERY);
-        let SnapshotRequest { from, asked, .. } = *wish;
+        let later = self.config.peers().find(|peer| Some(*peer) > request.asked);
+        request.asked = later.or_else(|| self.config.peers().next());
+        request.ask_at = now.plus(SNAPSHOT_REQUEST_EVERY);
+        let SnapshotRequest { from, asked, .. } = *request;
         if let Some(peer) = asked {
-            out.push(Effect::send(peer, Message::SnapshotWish { from }));
+            out.push(Effect::send(peer, Message::SnapshotWanted { from }));
         }
     }
 
@@ -530,17 +531,17 @@ impl Replica {
     pub fn reject_snapshot(&mut self, id: SnapshotId) {
         self.postpone_snapshot(id);
         let now = self.now;
-        if let Some(wish) = &mut self.transfer.wish
-            && id.slot >= wish.from
+        if let Some(request) = &mut self.transfer.request
+            && id.slot >= request.from
         {
-            wish.rest(now);
+            request.rest(now);
         }
     }
 
     /// Fetches a snapshot for others again without a pause, because there may be space for it.
-    pub const fn retry_wish(&mut self) {
-        if let Some(wish) = &mut self.transfer.wish {
-            wish.rest_until(self.now);
+    pub const fn retry_snapshot_request(&mut self) {
+        if let Some(request) = &mut self.transfer.request {
+            request.rest_until(self.now);
         }
     }
 

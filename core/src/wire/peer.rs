@@ -22,7 +22,7 @@ use serde::{Serialize, de::DeserializeOwned};
 mod form;
 mod hello;
 
-pub use hello::{Hello, HelloRefusal, PeerHandshake, founding_header};
+pub use hello::{Hello, HelloRefusal, PeerHandshake, bootstrap_header};
 
 /// The version of the frames that this server writes and reads.
 pub const VERSION: u8 = 1;
@@ -34,7 +34,7 @@ const PREFIX_BYTES: usize = 8;
 const KIND_HELLO: u8 = 0;
 const KIND_REFUSED: u8 = 1;
 const KIND_MESSAGE: u8 = 2;
-const KIND_FOUNDING: u8 = 3;
+const KIND_BOOTSTRAP: u8 = 3;
 
 /// The sender of a frame, and the log that it is about. Every frame has it, so that a frame of
 /// another server or log is never accepted.
@@ -70,7 +70,7 @@ pub enum Body {
     Message(Message),
     /// Instead of a hello, a question or an answer between servers that are to found a cluster. The
     /// connection is closed after them.
-    Founding(bootstrap::BootstrapMessage),
+    Bootstrap(bootstrap::BootstrapMessage),
 }
 
 /// A decoded frame.
@@ -194,7 +194,7 @@ pub fn encode(header: &Header, body: &Body) -> Encoded {
         Body::Hello(hello) => seal(header, KIND_HELLO, hello, Vec::new()),
         Body::Refused(refusal) => seal(header, KIND_REFUSED, refusal, Vec::new()),
         Body::Message(message) => encode_message(header, message),
-        Body::Founding(word) => seal(header, KIND_FOUNDING, word, Vec::new()),
+        Body::Bootstrap(message) => seal(header, KIND_BOOTSTRAP, message, Vec::new()),
     }
 }
 
@@ -238,7 +238,7 @@ pub fn parse(frame: &Bytes) -> Result<Frame, FrameError> {
     let body = match kind {
         KIND_HELLO => Body::Hello(whole_head(head)?),
         KIND_REFUSED => Body::Refused(whole_head(head)?),
-        KIND_FOUNDING => Body::Founding(whole_head(head)?),
+        KIND_BOOTSTRAP => Body::Bootstrap(whole_head(head)?),
         KIND_MESSAGE => {
             let (head, rest) = take_head::<form::MessageHead>(head)?;
             let mut parts = form::FrameReader::new(frame, frame.len() - rest.len());

@@ -21,7 +21,7 @@ mod written;
 use crate::input::{Input, Kind};
 use crate::observe::Observation;
 use callers::Callers;
-use connections::Word;
+use connections::Report;
 use delays::Kept;
 use gates::Gate;
 use once::Request;
@@ -153,7 +153,7 @@ struct Alive {
     /// The end of its ttl after the last keep-alive.
     kept: u64,
     /// The last report of each server. Without a grace only the last one.
-    words: Vec<Word>,
+    reports: Vec<Report>,
     threads: bool,
     /// Grants that an operator took or revoked.
     taken: Vec<Fence>,

@@ -67,7 +67,7 @@ use crate::input::{Input, Kind};
 use crate::observe::Observation;
 use callers::{Callers, Server};
 pub(crate) use compatible::{compatible, covers};
-use connections::Word;
+use connections::Report;
 use delays::Lost;
 pub(crate) use once::is_same;
 use seen::Seen;
@@ -181,7 +181,7 @@ struct Session {
     grace_ms: Option<u64>,
     until: Nanos,
     /// The last report of each server. Without a grace only the last one.
-    words: Vec<Word>,
+    reports: Vec<Report>,
     identifier: bytes::Bytes,
     /// Whether the client has several threads, so that another one may release what this one waits
     /// for.

@@ -64,10 +64,10 @@ impl Client {
                 self.verified(attempt.op, verdict, (attempt.told, *slot), scene);
                 self.finish(attempt.op, scene);
             }
-            Reply::Events { past, .. } => self.heard(attempt.op, past, scene),
+            Reply::Events { page, .. } => self.heard(attempt.op, page, scene),
             Reply::Position { place, .. } => self.placed(attempt.op, place.as_ref(), scene),
-            Reply::DryRun { forecast, slot, .. } => {
-                self.foretold(attempt.op, forecast, (attempt.told, *slot), scene);
+            Reply::DryRun { outcome, slot, .. } => {
+                self.foretold(attempt.op, outcome, (attempt.told, *slot), scene);
             }
             Reply::Locks { page, slot, .. } => {
                 self.listed(attempt.op, page, (attempt.told, *slot), scene);

@@ -81,7 +81,7 @@ impl Client {
     pub(super) fn foretold(
         &mut self,
         op: u64,
-        forecast: &DryRun,
+        outcome: &DryRun,
         (began, slot): (Slot, Slot),
         scene: &mut Scene<'_>,
     ) {
@@ -92,11 +92,11 @@ impl Client {
         checkers.errors.check(
             slot >= began,
             "a read sees what was answered before it",
-            || format!("{forecast:?} at {slot}, answers had spoken of {began}"),
+            || format!("{outcome:?} at {slot}, answers had spoken of {began}"),
         );
         if let Doing::Explain(command) = &op.doing {
             let (history, errors) = (&mut checkers.history, &mut checkers.errors);
-            history.on_foretold((slot, command), forecast, errors, scene.marks);
+            history.on_foretold((slot, command), outcome, errors, scene.marks);
         }
     }
 

@@ -26,11 +26,11 @@ impl Client {
         };
         scene.marks.hit(Mark::ClientHangUp);
         let op = self.ops.get_mut(&attempt.op);
-        let is_in_line = op.is_some_and(|op| {
+        let is_queued = op.is_some_and(|op| {
             op.left = true;
             op.ticket.is_some()
         });
-        scene.marks.sometimes(is_in_line, Mark::WaiterHangUp);
+        scene.marks.sometimes(is_queued, Mark::WaiterHangUp);
         self.leave(attempt.server, request, scene);
     }
 

@@ -31,16 +31,16 @@ impl Client {
             Scope::Lock(key)
         };
         let (after, limit) = (Some(self.heard), EVENTS);
-        let recall = EventQuery { of, after, limit };
+        let query = EventQuery { of, after, limit };
         let ask = match self.looks / 3 % 4 {
-            0 => Ask::Read(Query::Events(recall.clone())),
-            1 => Ask::Stale(Query::Events(recall.clone())),
+            0 => Ask::Read(Query::Events(query.clone())),
+            1 => Ask::Stale(Query::Events(query.clone())),
             _ => Ask::Watch(Watch {
-                what: Watched::Locks(recall.clone()),
+                what: Watched::Locks(query.clone()),
                 wait_ms: WAIT_MS,
             }),
         };
-        self.start(Doing::Watch(recall), Named::None, ask, scene);
+        self.start(Doing::Watch(query), Named::None, ask, scene);
     }
 
     /// A server told the position of a waiting claim.
@@ -60,25 +60,23 @@ impl Client {
     }
 
     /// A server told events of locks.
-    pub(super) fn heard(&mut self, op: u64, past: &EventPage, scene: &mut Scene<'_>) {
+    pub(super) fn heard(&mut self, op: u64, page: &EventPage, scene: &mut Scene<'_>) {
         let Some(op) = self.finish(op, scene) else {
             return;
         };
-        let Doing::Watch(recall) = op.doing else {
+        let Doing::Watch(query) = op.doing else {
             return;
         };
-        let told = !past.transitions.is_empty();
+        let told = !page.transitions.is_empty();
         scene.marks.sometimes(told, Mark::ToldWhatHappened);
-        scene.marks.sometimes(past.is_cut, Mark::HistoryCut);
+        scene.marks.sometimes(page.is_cut, Mark::HistoryCut);
         let is_over = !told && matches!(op.request.ask, Ask::Watch(_));
         scene.marks.sometimes(is_over, Mark::NothingHappened);
         let checkers = &mut *scene.checkers;
-        checkers
-            .history
-            .on_past(&recall, past, &mut checkers.errors);
+        checkers.history.on_past(&query, page, &mut checkers.errors);
         // After an answer about one lock, the client goes on from the last answer about all locks.
-        if matches!(recall.of, Scope::Locks { .. }) {
-            self.heard = self.heard.max(past.upto);
+        if matches!(query.of, Scope::Locks { .. }) {
+            self.heard = self.heard.max(page.upto);
         }
     }
 }

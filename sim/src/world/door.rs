@@ -180,10 +180,10 @@ impl World {
     pub(super) fn ask_to_found(&mut self, index: usize) {
         let server = &self.servers[index];
         let config = Config::of(node_id(index), server.genesis());
-        let founding = config
+        let bootstrap = config
             .ok()
             .and_then(|config| Bootstrap::begin(config, None, server.door.incarnation).ok());
-        let Some(founding) = founding else {
+        let Some(bootstrap) = bootstrap else {
             return; // the server joined later: its number votes, so it may not join again
         };
         for peer in (0..self.servers.len()).filter(|peer| *peer != index) {
@@ -194,7 +194,7 @@ impl World {
             let answer = process
                 .guests
                 .handshake
-                .answer_founder(&founding.word(node_id(peer)));
+                .answer_founder(&bootstrap.message(node_id(peer)));
             self.marks.sometimes(answer.is_err(), Mark::FounderRefused);
             let errors = &mut self.checkers.errors;
             errors.check(answer.is_err(), "a cluster is founded once", || {

@@ -301,7 +301,7 @@ impl Checkers {
             | Message::CatchUp { .. }
             | Message::SnapshotOffer { .. }
             | Message::SnapshotGet { .. }
-            | Message::SnapshotWish { .. }
+            | Message::SnapshotWanted { .. }
             | Message::SnapshotChunk { .. }
             | Message::ReadIndex { .. }
             | Message::ReadAt { .. }

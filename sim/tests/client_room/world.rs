@@ -72,7 +72,7 @@ struct Server {
     paused: u64,
     /// The server is disconnected from its peers until then.
     alone: u64,
-    edges: BTreeMap<u64, (Conn, ServerConnection)>,
+    connections: BTreeMap<u64, (Conn, ServerConnection)>,
 }
 
 struct Line {
@@ -258,8 +258,8 @@ impl World {
                     Output::Reply { tag, reply } => {
                         let server = &mut self.servers[at];
                         let mut bytes = BytesMut::new();
-                        if let Some((conn, edge)) = server.edges.get_mut(&tag.conn) {
-                            edge.reply(&server.config, tag.request, &reply, &mut bytes);
+                        if let Some((conn, connection)) = server.connections.get_mut(&tag.conn) {
+                            connection.reply(&server.config, tag.request, &reply, &mut bytes);
                             let conn = *conn;
                             self.carry(conn, 1, bytes.freeze());
                         }
@@ -370,8 +370,8 @@ impl World {
         self.lines.insert(conn, line);
         let mut hello = BytesMut::new();
         let of = &mut self.servers[server];
-        let edge = ServerConnection::new(Principal::Local, &of.config, &mut hello);
-        of.edges.insert(number, (conn, edge));
+        let connection = ServerConnection::new(Principal::Local, &of.config, &mut hello);
+        of.connections.insert(number, (conn, connection));
         self.user(at, ToClient::Connected { link });
         self.carry(conn, 1, hello.freeze());
     }
@@ -405,12 +405,12 @@ impl World {
         };
         let (at, number) = (line.server, line.number);
         let server = &mut self.servers[at];
-        let Some((_, edge)) = server.edges.get_mut(&number) else {
+        let Some((_, connection)) = server.connections.get_mut(&number) else {
             return;
         };
         let (mut input, mut asked, mut out) =
             (BytesMut::from(&bytes[..]), Vec::new(), BytesMut::new());
-        let read = edge.read(&server.config, &mut input, &mut asked, &mut out);
+        let read = connection.read(&server.config, &mut input, &mut asked, &mut out);
         if read.is_err() {
             return self.breaks(conn); // a part of the stream was lost before
         }
@@ -432,10 +432,11 @@ impl World {
         let Some(line) = self.lines.remove(&conn) else {
             return;
         };
-        let Some((_, edge)) = self.servers[line.server].edges.remove(&line.number) else {
+        let Some((_, connection)) = self.servers[line.server].connections.remove(&line.number)
+        else {
             return;
         };
-        let open: BTreeSet<u64> = edge.open().collect();
+        let open: BTreeSet<u64> = connection.open().collect();
         for request in open {
             let tag = Tag {
                 conn: line.number,
@@ -526,6 +527,6 @@ fn server(at: usize, rand: &mut Rand) -> Server {
         clock,
         paused: 0,
         alone: 0,
-        edges: BTreeMap::new(),
+        connections: BTreeMap::new(),
     }
 }

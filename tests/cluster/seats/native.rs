@@ -86,9 +86,9 @@ impl NativeSeat {
                     session: id,
                     secret,
                 };
-                let word = conn.ask(RequestId::new(1), &Client::None, &resume, TRY)?;
-                if !matches!(word.word, ServerMessage::Resumed { .. }) {
-                    return Err(io::Error::other(format!("not resumed: {word:?}")));
+                let message = conn.ask(RequestId::new(1), &Client::None, &resume, TRY)?;
+                if !matches!(message.message, ServerMessage::Resumed { .. }) {
+                    return Err(io::Error::other(format!("not resumed: {message:?}")));
                 }
             }
             self.conn = Some(conn);
@@ -110,9 +110,9 @@ impl NativeSeat {
                 .connected(until)
                 .and_then(|conn| conn.ask(id, client, ask, TRY));
             let why = match asked {
-                Ok(answered) => match &answered.word {
+                Ok(answered) => match &answered.message {
                     ServerMessage::Rejected(Rejection { code, .. }) if is_passing(*code) => {
-                        format!("{:?}", answered.word)
+                        format!("{:?}", answered.message)
                     }
                     _ => {
                         self.servers.pauses.answered(self.server(), Instant::now());
@@ -160,7 +160,7 @@ impl NativeSeat {
             threads: false,
             grace_ms: None,
         };
-        match self.persist(id, &client, &ask)?.0.word {
+        match self.persist(id, &client, &ask)?.0.message {
             ServerMessage::Decided {
                 answer: Answer::SessionOpened { session, .. },
                 token: Some(secret),
@@ -177,7 +177,7 @@ impl NativeSeat {
                 self.conn = None;
                 Ok(())
             }
-            word => Err(format!("no session: {word:?}")),
+            message => Err(format!("no session: {message:?}")),
         }
     }
 
@@ -189,7 +189,7 @@ impl NativeSeat {
         let id = self.id();
         let sent = Instant::now();
         let ask = Ask::KeepAlive { session };
-        match self.persist(id, &Client::None, &ask)?.0.word {
+        match self.persist(id, &Client::None, &ask)?.0.message {
             ServerMessage::Decided {
                 answer: Answer::KeptAlive { .. },
                 ..
@@ -199,7 +199,7 @@ impl NativeSeat {
                 }
                 Ok(())
             }
-            word => Err(format!("{}: not kept alive: {word:?}", self.name)),
+            message => Err(format!("{}: not kept alive: {message:?}", self.name)),
         }
     }
 
@@ -237,7 +237,7 @@ impl NativeSeat {
             self.conn = None;
             return None;
         };
-        match answered.word {
+        match answered.message {
             ServerMessage::Rejected(Rejection { code, .. }) if is_passing(code) => None,
             _ => Some(ended(&claim.key, answered, false, sent)),
         }
@@ -248,11 +248,11 @@ impl NativeSeat {
     pub(crate) fn release(&mut self, grant: &Grant, twice: bool) -> Result<Released, String> {
         let (id, client) = self.next();
         let ask = Ask::release(proof(grant));
-        let first = released(&self.persist(id, &client, &ask)?.0.word)?;
+        let first = released(&self.persist(id, &client, &ask)?.0.message)?;
         if twice {
             self.conn = None;
             self.at += 1;
-            let second = released(&self.persist(id, &client, &ask)?.0.word)?;
+            let second = released(&self.persist(id, &client, &ask)?.0.message)?;
             if first != second {
                 return Err(format!("a retried release: {first:?}, then {second:?}"));
             }
@@ -272,12 +272,14 @@ impl NativeSeat {
             });
             self.conn = None;
             self.at += 1;
-            match asked.map(|heard| heard.word) {
+            match asked.map(|heard| heard.message) {
                 Ok(ServerMessage::Decided {
                     answer: Answer::Queued { ticket, .. },
                     ..
                 }) => return Ok((ticket.get(), Again { id, client, ask })),
-                Ok(word) if Instant::now() > until => return Err(format!("no ticket: {word:?}")),
+                Ok(message) if Instant::now() > until => {
+                    return Err(format!("no ticket: {message:?}"));
+                }
                 Err(error) if Instant::now() > until => return Err(format!("no ticket: {error}")),
                 Ok(_) | Err(_) => std::thread::park_timeout(Duration::from_millis(10)),
             }
@@ -299,9 +301,9 @@ impl NativeSeat {
         let ask = Ask::Read(Query::Inspect {
             key: Key::from_path(key).expect("it is a path"),
         });
-        match self.persist(id, &Client::None, &ask)?.0.word {
+        match self.persist(id, &Client::None, &ask)?.0.message {
             ServerMessage::Lock(_, view) => Ok(view),
-            word => Err(format!("not inspected: {word:?}")),
+            message => Err(format!("not inspected: {message:?}")),
         }
     }
 
@@ -313,8 +315,8 @@ impl NativeSeat {
             ttl_ms: None,
         };
         let sent = Instant::now();
-        let word = self.persist(id, &Client::None, &ask)?.0.word;
-        Ok(match word {
+        let message = self.persist(id, &Client::None, &ask)?.0.message;
+        Ok(match message {
             ServerMessage::Decided {
                 answer: Answer::Renewed { .. },
                 ..
@@ -342,8 +344,8 @@ fn proof(grant: &Grant) -> Proof {
     }
 }
 
-fn released(word: &ServerMessage) -> Result<Released, String> {
-    match word {
+fn released(message: &ServerMessage) -> Result<Released, String> {
+    match message {
         ServerMessage::Decided {
             answer: Answer::Released { fence, already, .. },
             ..
@@ -351,7 +353,7 @@ fn released(word: &ServerMessage) -> Result<Released, String> {
             fence: fence.get(),
             already: *already,
         }),
-        word => Err(format!("not released: {word:?}")),
+        message => Err(format!("not released: {message:?}")),
     }
 }
 
@@ -364,7 +366,7 @@ fn ended(key: &str, answered: Answered, is_placed: bool, sent: Instant) -> Ended
         }) => Some((ticket.get(), slot)),
         _ => None,
     };
-    match answered.word {
+    match answered.message {
         ServerMessage::Decided {
             answer: Answer::Granted(grant),
             token: Some(token),
@@ -381,7 +383,7 @@ fn ended(key: &str, answered: Answered, is_placed: bool, sent: Instant) -> Ended
             is_replayed: grant.replayed,
         }),
         ServerMessage::Rejected(rejection) => Ended::Refused(rejection.code),
-        word => Ended::NoAnswer(format!("no answer to an acquire: {word:?}")),
+        message => Ended::NoAnswer(format!("no answer to an acquire: {message:?}")),
     }
 }
 

@@ -5,7 +5,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use tenure_core::values::may_be_secret;
 
 /// Commands of other programs, with the matching ones of this program.
-const OTHER_VERBS: [(&str, &str); 4] = [
+const OTHER_COMMANDS: [(&str, &str); 4] = [
     (
         "unlock",
         "`tenure release` releases your lock, `tenure force-unlock` takes a lock from its holder",
@@ -50,7 +50,7 @@ fn hide_secrets(error: &mut Error) {
 fn hint(error: &Error) -> Option<&'static str> {
     match (error.kind(), error.get(ContextKind::InvalidSubcommand)) {
         (ErrorKind::InvalidSubcommand, Some(ContextValue::String(verb))) => {
-            let known = OTHER_VERBS.iter().find(|(other, _)| other == verb);
+            let known = OTHER_COMMANDS.iter().find(|(other, _)| other == verb);
             known.map(|(_, hint)| *hint)
         }
         (ErrorKind::MissingRequiredArgument, _) => {

@@ -44,7 +44,7 @@ impl NativeClient {
             conn.caller.authenticate(id, api_key, &mut conn.output);
             match conn.answer().await? {
                 ServerMessage::Authenticated { .. } => {}
-                word => return Err(unexpected(&word)),
+                message => return Err(unexpected(&message)),
             }
         }
         let open = Ask::OpenSession {
@@ -58,7 +58,7 @@ impl NativeClient {
                 answer: Answer::SessionOpened { session, .. },
                 ..
             } => Some(session),
-            word => return Err(unexpected(&word)),
+            message => return Err(unexpected(&message)),
         };
         let acquire = take(key.clone());
         Ok(Self { conn, acquire, key })
@@ -72,7 +72,7 @@ impl NativeClient {
                 token: Some(token),
                 ..
             } => (grant.fence, token),
-            word => return Err(unexpected(&word)),
+            message => return Err(unexpected(&message)),
         };
         let held = clock::now();
         let release = Ask::release(Proof {
@@ -87,7 +87,7 @@ impl NativeClient {
                 answer: Answer::Released { already: false, .. },
                 ..
             } => Ok(held),
-            word => Err(unexpected(&word)),
+            message => Err(unexpected(&message)),
         }
     }
 
@@ -99,7 +99,7 @@ impl NativeClient {
                 answer: Answer::Granted(_),
                 ..
             } => Ok(()),
-            word => Err(unexpected(&word)),
+            message => Err(unexpected(&message)),
         }
     }
 }
@@ -127,7 +127,7 @@ impl BenchConnection {
         };
         match conn.hear().await? {
             ServerMessage::Hello { .. } => Ok(conn),
-            word => Err(unexpected(&word)),
+            message => Err(unexpected(&message)),
         }
     }
 
@@ -155,7 +155,7 @@ impl BenchConnection {
                     answer: Answer::Queued { .. } | Answer::Offered { .. },
                     ..
                 } => {}
-                word => return Ok(word),
+                message => return Ok(message),
             }
         }
     }
@@ -164,7 +164,7 @@ impl BenchConnection {
         loop {
             let heard = self.caller.read(&mut self.input);
             if let Some(heard) = heard.map_err(io::Error::other)? {
-                return Ok(heard.word);
+                return Ok(heard.message);
             }
             self.stream.write_all(&mut self.output).await?;
             if self.stream.read(&mut self.input).await? == 0 {
@@ -179,7 +179,7 @@ pub(super) async fn applied(endpoint: SocketAddr) -> io::Result<u64> {
     let mut conn = BenchConnection::connect(&Dialer::PLAIN, endpoint).await?;
     match conn.ask(&Ask::Servers).await? {
         ServerMessage::Servers { applied, .. } => Ok(applied.get()),
-        word => Err(unexpected(&word)),
+        message => Err(unexpected(&message)),
     }
 }
 
@@ -190,6 +190,6 @@ fn take(key: Key) -> Ask {
     })
 }
 
-fn unexpected(word: &ServerMessage) -> io::Error {
-    io::Error::other(format!("unexpected answer: {word:?}"))
+fn unexpected(message: &ServerMessage) -> io::Error {
+    io::Error::other(format!("unexpected answer: {message:?}"))
 }

@@ -1,8 +1,8 @@
 //! Checks a server before its first start.
 
 use super::Check;
+use crate::access;
 use crate::reach;
-use crate::way;
 use crate::web;
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -49,14 +49,14 @@ pub(super) async fn checks(file: &Path) -> Vec<Check> {
 /// Lets this process connect like that server would, with its token key or its invitation.
 fn reach_as(file: &Path, settings: &Settings) {
     if settings.token_key.path().exists() {
-        if let Err(error) = way::begin(Some(file), &[]) {
+        if let Err(error) = access::begin(Some(file), &[]) {
             tracing::debug!(%error, "the servers are asked without TLS");
         }
     } else if let ClusterSource::Join(join) = &settings.origin
         && let Some(JoinCredential::TokenFile(file)) = &join.proof
         && let Ok(invitation) = tenure_server::invitation(file)
     {
-        way::begin_invited(&invitation);
+        access::begin_invited(&invitation);
     }
 }
 
@@ -106,7 +106,7 @@ async fn other_key(settings: &Settings) -> Option<Check> {
     let own = key::id(&own);
     for name in others(settings) {
         for address in resolve_all(&name).await.unwrap_or_default() {
-            let theirs = key::id_at(way::dialer(), address, &name).await;
+            let theirs = key::id_at(access::dialer(), address, &name).await;
             if theirs.is_some_and(|theirs| theirs != own) {
                 let what = format!("the server at {name} has another token key");
                 let why = "each server would refuse the tokens that the other one issued";
@@ -178,7 +178,7 @@ fn listen(address: &str, bind: Option<IpAddr>) -> io::Result<()> {
 fn files(allowed: usize) -> Option<Check> {
     (allowed < FILES_MIN).then(|| {
         let what = format!("only {allowed} files and connections may be open at once");
-        Check::odd("files", what)
+        Check::warning("files", what)
             .cause("each client needs one, and the server itself some hundred")
             .fix("raise the limit (systemd: LimitNOFILE=65536, shell: `ulimit -Hn`)")
     })

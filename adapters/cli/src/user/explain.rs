@@ -41,7 +41,7 @@ pub(crate) async fn explain(user: &str, asked: &AcquireArgs) -> Result<(), Exit>
     let forbidden = missing.map(|lock| Forbidden {
         user: user.to_owned(),
         verb: Verb::Lock,
-        wish: DeniedTarget::Lock(lock.clone()),
+        target: DeniedTarget::Lock(lock.clone()),
         zone: zone.clone(),
     });
     let (is_refused, detail) = match (forbidden, text(&users["rights"])) {

@@ -21,14 +21,14 @@ async fn proved(listener: &Listener) -> (Stream, Principal) {
     let (incoming, _) = listener.accept().await;
     let mut stream = incoming.greet().await.expect("it is connected");
     let (mut input, mut output) = (BytesMut::new(), BytesMut::new());
-    let mut edge = ServerConnection::new(Principal::Local, &config, &mut output);
+    let mut server = ServerConnection::new(Principal::Local, &config, &mut output);
     let mut asked = Vec::new();
     while asked.is_empty() {
         let written = stream.write_all(&mut output).await;
         written.expect("the client reads");
         let read = stream.read(&mut input).await;
         assert!(read.expect("the client asks") > 0, "it went away");
-        let taken = edge.read(&config, &mut input, &mut asked, &mut output);
+        let taken = server.read(&config, &mut input, &mut asked, &mut output);
         taken.expect("it is a request");
     }
     (stream, asked[0].request.principal)

@@ -22,8 +22,8 @@ const LIMITS: OutputLimits = OutputLimits {
 };
 
 struct Conn {
-    edge: ServerConnection,
-    speaker: WriteEnd,
+    server: ServerConnection,
+    writer: WriteEnd,
 }
 
 struct World {
@@ -116,7 +116,7 @@ impl Server {
         self.world()
             .conns
             .values()
-            .for_each(|conn| conn.speaker.hang_up());
+            .for_each(|conn| conn.writer.hang_up());
     }
 
     fn world(&self) -> MutexGuard<'_, World> {
@@ -139,30 +139,30 @@ impl Server {
             if self.world().stopped {
                 continue;
             }
-            let (speaker, hearer) = duplex::split(stream, LIMITS);
+            let (writer, reader) = duplex::split(stream, LIMITS);
             let conn = {
                 let mut world = self.world();
                 let mut hello = BytesMut::new();
-                let edge = ServerConnection::new(Principal::Local, &world.config, &mut hello);
-                speaker.say(|out| out.extend_from_slice(&hello));
-                speaker.flush();
+                let server = ServerConnection::new(Principal::Local, &world.config, &mut hello);
+                writer.say(|out| out.extend_from_slice(&hello));
+                writer.flush();
                 world.next_conn += 1;
                 let conn = world.next_conn;
-                world.conns.insert(conn, Conn { edge, speaker });
+                world.conns.insert(conn, Conn { server, writer });
                 conn
             };
-            drop(spawn(self.clone().serve(conn, hearer)));
+            drop(spawn(self.clone().serve(conn, reader)));
         }
     }
 
-    async fn serve(self, conn: u64, mut hearer: ReadEnd) {
+    async fn serve(self, conn: u64, mut reader: ReadEnd) {
         let mut input = BytesMut::new();
-        while let Ok(1..) = hearer.read(&mut input).await {
+        while let Ok(1..) = reader.read(&mut input).await {
             self.world().read(conn, &mut input);
         }
         let mut world = self.world();
         if let Some(gone) = world.conns.remove(&conn) {
-            for request in gone.edge.open() {
+            for request in gone.server.open() {
                 let tag = Tag { conn, request };
                 world.step(Input::Gone {
                     tag,
@@ -179,9 +179,9 @@ impl World {
         let Some(of) = self.conns.get_mut(&conn) else {
             return;
         };
-        let read = of.edge.read(&self.config, input, &mut asked, &mut out);
+        let read = of.server.read(&self.config, input, &mut asked, &mut out);
         read.expect("the client speaks well");
-        of.speaker.say(|bytes| bytes.extend_from_slice(&out));
+        of.writer.say(|bytes| bytes.extend_from_slice(&out));
         for one in asked {
             let tag = Tag {
                 conn,
@@ -190,7 +190,7 @@ impl World {
             let request = one.request;
             self.step(Input::Request { tag, request });
         }
-        self.conns.values().for_each(|conn| conn.speaker.flush());
+        self.conns.values().for_each(|conn| conn.writer.flush());
     }
 
     fn step(&mut self, input: Input) {
@@ -223,11 +223,11 @@ impl World {
     }
 
     fn reply(&mut self, tag: Tag, reply: &Reply) {
-        if let Some(Conn { edge, speaker }) = self.conns.get_mut(&tag.conn) {
-            speaker.say(|out| {
-                edge.reply(&self.config, tag.request, reply, out);
+        if let Some(Conn { server, writer }) = self.conns.get_mut(&tag.conn) {
+            writer.say(|out| {
+                server.reply(&self.config, tag.request, reply, out);
             });
-            speaker.flush();
+            writer.flush();
         }
     }
 }

@@ -100,7 +100,7 @@ fn line(audited: &Audited) {
 
 /// The lock that a refused request names.
 const fn lock_of(forbidden: &Forbidden) -> Option<&Key> {
-    match &forbidden.wish {
+    match &forbidden.target {
         DeniedTarget::Lock(key) => Some(key),
         DeniedTarget::AnyLock
         | DeniedTarget::OtherLock

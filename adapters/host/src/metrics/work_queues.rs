@@ -5,7 +5,7 @@ use prometheus::core::Collector;
 use prometheus::{IntGaugeVec, Opts};
 use std::cmp::Reverse;
 use tenure_core::ids::ZoneId;
-use tenure_core::limits::LINES_LOOKED_AT_MAX;
+use tenure_core::limits::QUEUES_SCANNED_MAX;
 use tenure_core::query::QueueView;
 
 /// How many queues are shown.
@@ -68,7 +68,7 @@ impl QueueGauges {
 pub(super) fn largest(
     all: impl Iterator<Item = (ZoneId, QueueView)>,
 ) -> impl Iterator<Item = (ZoneId, QueueView)> {
-    let mut all: Vec<_> = all.take(LINES_LOOKED_AT_MAX).collect();
+    let mut all: Vec<_> = all.take(QUEUES_SCANNED_MAX).collect();
     all.sort_by_key(|(_, queue)| Reverse(queue.depth + queue.taken + queue.failed));
     all.into_iter().take(SHOWN)
 }

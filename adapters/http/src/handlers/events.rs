@@ -17,14 +17,14 @@ use tenure_rt::clock::millis;
 
 documents! {
     /// Events of locks, the oldest first.
-    struct EventsBody<'a> of(past: &'a EventPage, now: ClusterTime) {
+    struct EventsBody<'a> of(page: &'a EventPage, now: ClusterTime) {
         events: Vec<EventBody<'a>> =
-            past.transitions.iter().map(|event| EventBody::of(event, now)).collect(),
+            page.transitions.iter().map(|event| EventBody::of(event, now)).collect(),
         /// The position after these events. A request with this `since` misses none.
-        since: String = past.upto.to_string(),
+        since: String = page.upto.to_string(),
         /// There were more events in between than this server remembers. Read the current state of the
         /// locks.
-        cut?: bool = past.is_cut,
+        cut?: bool = page.is_cut,
     }
 
     /// One event of a lock.
@@ -47,23 +47,23 @@ documents! {
 
 /// Answers with a page of events, at once or when something happens.
 pub(super) async fn page(context: Context, fields: Box<Events>) -> Answered {
-    let recall = EventQuery {
+    let query = EventQuery {
         of: scope(fields.lock, fields.prefix.as_deref(), fields.selector)?,
         after: fields.since,
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     };
     let ask = match fields.wait.map_or(0, Span::ms) {
-        0 => Query::Events(recall).ask(fields.stale.unwrap_or_default()),
+        0 => Query::Events(query).ask(fields.stale.unwrap_or_default()),
         wait_ms => Ask::Watch(Watch {
-            what: Watched::Locks(recall),
+            what: Watched::Locks(query),
             wait_ms,
         }),
     };
     // Only this server answers a request that waits.
     let is_stale = matches!(ask, Ask::Stale(_) | Ask::Watch(_));
     match context.read(ask).await? {
-        Reply::Events { past, slot, stamp } => {
-            Ok(labelled(ok(slot, &EventsBody::of(&past, stamp)), is_stale))
+        Reply::Events { page, slot, stamp } => {
+            Ok(labelled(ok(slot, &EventsBody::of(&page, stamp)), is_stale))
         }
         reply => Err(unexpected(reply)),
     }

@@ -98,7 +98,7 @@ impl Context {
     }
 }
 
-/// A lock for the forecast, which is never taken.
+/// A lock for the dry run, which is never taken.
 fn no_lock() -> Key {
     Key::from_path("readyz").expect("a short path is a key")
 }

@@ -2,7 +2,7 @@
 
 use crate::context::{Context, refused, respond, unexpected};
 use crate::document::{JSON, document, documents, labelled, ok};
-use crate::explain::forecast;
+use crate::explain::dry_run;
 use crate::fields::RawField;
 use crate::limit_use::LimitBody;
 use crate::params::{FieldSpec, Inspect, Label, RequestFields, Set, requests};
@@ -139,14 +139,14 @@ pub(crate) async fn remove(context: Context, _: Box<()>) -> Answered {
     respond!(decided, Answer::LimitRemoved { overrides } => RemovedLimitBody::of(name, overrides))
 }
 
-/// The forecast for a claim, with the limits that apply to its pairs.
+/// The dry run of a claim, with the limits that apply to its pairs.
 pub(crate) async fn explain(
     context: &Context,
     (client, acquire): (Client, Acquire),
     pairs: Key,
 ) -> Answered {
     let (result, slot) = match context.read_as(client, Ask::Acquire(acquire)).await? {
-        Reply::DryRun { forecast, slot, .. } => (forecast, slot),
+        Reply::DryRun { outcome, slot, .. } => (outcome, slot),
         reply => return Err(unexpected(reply)),
     };
     let query = LimitQuery {
@@ -154,10 +154,10 @@ pub(crate) async fn explain(
         ..LimitQuery::default()
     };
     match context.read(Query::Limits(query).ask(false)).await? {
-        // If too many limits apply, the forecast says so.
+        // If too many limits apply, the dry run says so.
         Reply::Limits { page, .. } => {
             let limits = page.map(|page| page.rows).unwrap_or_default();
-            Ok(forecast(result, &limits, slot))
+            Ok(dry_run(result, &limits, slot))
         }
         reply => Err(unexpected(reply)),
     }

@@ -244,7 +244,7 @@ fn node_of(context: &Context) -> Result<NodeId, Problem> {
     number.ok_or_else(Problem::no_such_member)
 }
 
-const fn newcomer(old: Option<NodeId>, new: Member) -> Change {
+const fn joining(old: Option<NodeId>, new: Member) -> Change {
     match old {
         Some(old) => Change::Replace { old, new },
         None => Change::Add(new),
@@ -262,7 +262,7 @@ fn put_before(
     there.find_map(|known| {
         let node = known.node;
         let new = new.clone();
-        let change = newcomer(old, Member { node, ..new });
+        let change = joining(old, Member { node, ..new });
         let made = shared.history().find(|past| past.change == change)?;
         Some((node, made.mark))
     })
@@ -365,7 +365,7 @@ async fn put_new(context: Context, fields: Box<NewMember>, old: Option<NodeId>) 
             None => is_new(shared, &member)?,
         }
         member.node = next_node(shared);
-        Ok(newcomer(old, member.clone()))
+        Ok(joining(old, member.clone()))
     };
     let (mark, slot) = context.change(fields.by, new).await?;
     Ok(marked(mark, slot, &NewBody::of(mark, member.node, false)))

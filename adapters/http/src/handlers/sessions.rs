@@ -119,13 +119,13 @@ pub(crate) async fn list(context: Context, fields: Box<ListSessions>) -> Answere
     let is_stale = fields.stale.unwrap_or_default();
     let cursors = context.cursors();
     let after = cursors.read(fields.cursor.as_deref(), SessionId::from_hex)?;
-    let question = Query::Sessions(SessionQuery {
+    let query = Query::Sessions(SessionQuery {
         prefix: fields.prefix.map_or_else(Bytes::new, Bytes::from),
         selector: fields.selector,
         after: after.unwrap_or_default(),
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     });
-    match context.read(question.ask(is_stale)).await? {
+    match context.read(query.ask(is_stale)).await? {
         Reply::Sessions { page, slot } => {
             let body = SessionsBody::of(&page, cursors);
             Ok(labelled(ok(slot, &body), is_stale))
@@ -172,17 +172,17 @@ pub(crate) async fn show(context: Context, fields: Box<ShowSession>) -> Answered
     let cursors = context.cursors();
     let fence = |text: &str| text.parse().map(Fence::new).ok();
     let after = cursors.read(fields.cursor.as_deref(), fence)?;
-    let question = Query::SessionContents {
+    let query = Query::SessionContents {
         session,
         after: after.unwrap_or_default(),
     };
-    match context.read(question.ask(false)).await? {
+    match context.read(query.ask(false)).await? {
         Reply::SessionContents {
-            belongings,
+            contents,
             tokens,
             slot,
         } => {
-            let contents = belongings.map_err(|why| Problem::refused(why, None, slot))?;
+            let contents = contents.map_err(|why| Problem::refused(why, None, slot))?;
             Ok(ok(slot, &BelongingsBody::of(&contents, &tokens, cursors)))
         }
         reply => Err(unexpected(reply)),

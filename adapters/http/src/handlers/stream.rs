@@ -54,17 +54,17 @@ async fn answer(context: Context, fields: Box<EventStream>) -> Answered {
     // A browser that reconnects uses its first address, with an old `since`.
     let last = single(context.headers(), LAST_EVENT_ID)?;
     let last = last.map(|id| read_since(LAST_EVENT_ID, id)).transpose()?;
-    let mut recall = EventQuery {
+    let mut query = EventQuery {
         of: scope(fields.lock, fields.prefix.as_deref(), fields.selector)?,
         after: last.or(fields.since),
         limit: PAGE_DEFAULT,
     };
     // If this server cannot serve the listener, it says why now. It could not do so once the stream
     // has begun.
-    let first = ask(&context, &recall, Duration::ZERO).await?;
-    recall.after = Some(first.upto);
+    let first = ask(&context, &query, Duration::ZERO).await?;
+    query.after = Some(first.upto);
     let (pages, more) = mpsc::channel(1);
-    drop(spawn(go_on(context, recall, sign, pages)));
+    drop(spawn(go_on(context, query, sign, pages)));
     let begin = [RETRY.as_bytes(), &sign.or_events_of(first)].concat();
     let mut answer = Response::new(Body::from(begin));
     let headers = answer.headers_mut();
@@ -77,7 +77,7 @@ async fn answer(context: Context, fields: Box<EventStream>) -> Answered {
 /// listener reconnects to any server.
 async fn go_on(
     context: Context,
-    mut recall: EventQuery,
+    mut query: EventQuery,
     sign: SignOfLife,
     pages: mpsc::Sender<Bytes>,
 ) {
@@ -88,19 +88,19 @@ async fn go_on(
         // The listener whose request this one shares may have disconnected meanwhile.
         let asked = async {
             let silent = clock::now().since(since);
-            ask(&context, &recall, SILENCE_MAX.saturating_sub(silent))
+            ask(&context, &query, SILENCE_MAX.saturating_sub(silent))
                 .await
                 .ok()
         };
         let page = select! { biased;
             () = pages.closed() => return,
             _ = certificate.ends() => return,
-            page = context.state().pages.next(&client, &recall, asked) => page,
+            page = context.state().pages.next(&client, &query, asked) => page,
         };
         let Some(page) = page else {
             return;
         };
-        recall.after = Some(page.upto);
+        query.after = Some(page.upto);
         place.send(sign.or_events_of(page));
     }
 }
@@ -134,27 +134,27 @@ fn comment(upto: EventId) -> String {
 }
 
 /// The events since the last page. The text is empty if there were none during `wait`.
-async fn ask(context: &Context, recall: &EventQuery, wait: Duration) -> Result<EventText, Problem> {
-    let (what, wait_ms) = (Watched::Locks(recall.clone()), millis(wait));
+async fn ask(context: &Context, query: &EventQuery, wait: Duration) -> Result<EventText, Problem> {
+    let (what, wait_ms) = (Watched::Locks(query.clone()), millis(wait));
     match context.read(Ask::Watch(Watch { what, wait_ms })).await? {
-        Reply::Events { past, stamp, .. } => Ok(EventText {
-            text: text_of(&past, stamp).into(),
-            upto: past.upto,
+        Reply::Events { page, stamp, .. } => Ok(EventText {
+            text: text_of(&page, stamp).into(),
+            upto: page.upto,
             told: clock::now(),
         }),
         reply => Err(unexpected(reply)),
     }
 }
 
-fn text_of(past: &EventPage, now: ClusterTime) -> String {
+fn text_of(page: &EventPage, now: ClusterTime) -> String {
     let mut text = String::new();
-    if past.is_cut {
+    if page.is_cut {
         text.push_str(CUT);
-        if past.transitions.is_empty() {
-            text.push_str(&comment(past.upto));
+        if page.transitions.is_empty() {
+            text.push_str(&comment(page.upto));
         }
     }
-    for event in &past.transitions {
+    for event in &page.transitions {
         let (id, name) = (event.moment, event.what.name());
         let body = serde_json::to_string(&EventBody::of(event, now));
         let body = body.expect("an event is always JSON");

@@ -89,13 +89,13 @@ pub(crate) async fn list(context: Context, fields: Box<Tickets>) -> Answered {
     let cursors = context.cursors();
     let after = cursors.read(fields.cursor.as_deref(), number)?;
     let prefix = fields.prefix.as_deref();
-    let question = Query::Waiting(TicketQuery {
+    let query = Query::Waiting(TicketQuery {
         prefix: prefix.map_or_else(Bytes::new, path_prefix),
         selector: fields.selector,
         after: after.unwrap_or_default(),
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     });
-    match context.read(question.ask(is_stale)).await? {
+    match context.read(query.ask(is_stale)).await? {
         Reply::Waiting { page, slot } => {
             let body = TicketsBody::of(&page, cursors);
             Ok(labelled(ok(slot, &body), is_stale))

@@ -142,13 +142,13 @@ fn a_listener_gets_only_the_events_of_its_locks() {
 /// A reply without events up to this slot.
 fn nothing(upto: u64, is_cut: bool) -> Vec<Reply> {
     let slot = Slot::new(upto);
-    let past = EventPage {
+    let page = EventPage {
         upto: EventId::end_of(slot),
         is_cut,
         ..EventPage::default()
     };
     let stamp = ClusterTime::ZERO;
-    vec![Reply::Events { past, slot, stamp }]
+    vec![Reply::Events { page, slot, stamp }]
 }
 
 #[test]

@@ -57,20 +57,20 @@ enum CallerCredential {
         chain: Vec<CertificateDer<'static>>,
         /// The time of the handshake, since 1970.
         at: Duration,
-        judge: Judge,
-        /// The last result, and the versions of `judge` for which it is true.
+        checker: CertificateChecker,
+        /// The last result, and the versions of `checker` for which it is true.
         last: Mutex<([u64; 2], User)>,
     },
 }
 
 /// Determines the identity that a certificate proves.
 #[derive(Clone, Debug)]
-pub(super) struct Judge {
+pub(super) struct CertificateChecker {
     pub(super) authorities: Authorities,
     pub(super) given: Given,
 }
 
-impl Judge {
+impl CertificateChecker {
     fn versions(&self) -> [u64; 2] {
         [self.authorities.version(), self.given.version()]
     }
@@ -103,16 +103,16 @@ impl PeerIdentity {
     pub(super) fn of(
         chain: Option<&[CertificateDer<'static>]>,
         at: Duration,
-        judge: &Judge,
+        checker: &CertificateChecker,
     ) -> Self {
         let Some(chain) = chain else {
             return Self::always(User::Anonymous);
         };
         Self(Arc::new(CallerCredential::Certificate {
-            last: Mutex::new((judge.versions(), judge.user(chain, at))),
+            last: Mutex::new((checker.versions(), checker.user(chain, at))),
             chain: chain.to_vec(),
             at,
-            judge: judge.clone(),
+            checker: checker.clone(),
         }))
     }
 
@@ -123,13 +123,13 @@ impl PeerIdentity {
             CallerCredential::Certificate {
                 chain,
                 at,
-                judge,
+                checker,
                 last,
             } => {
                 let mut last = lock(last);
-                let versions = judge.versions();
+                let versions = checker.versions();
                 if last.0 != versions {
-                    *last = (versions, judge.user(chain, *at));
+                    *last = (versions, checker.user(chain, *at));
                 }
                 last.1.clone()
             }
@@ -139,10 +139,11 @@ impl PeerIdentity {
     /// Waits until the identity differs from `user`, because its certificate has become valid or
     /// invalid.
     pub async fn changes_from(&self, user: &User) {
-        let CallerCredential::Certificate { judge, .. } = &*self.0 else {
+        let CallerCredential::Certificate { checker, .. } = &*self.0 else {
             return std::future::pending().await;
         };
-        let (mut authorities, mut given) = (judge.authorities.versions(), judge.given.versions());
+        let (mut authorities, mut given) =
+            (checker.authorities.versions(), checker.given.versions());
         while self.user() == *user {
             let changed = select! { biased;
                 changed = authorities.changed() => changed,

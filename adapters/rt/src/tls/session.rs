@@ -1,6 +1,6 @@
 //! A connection with TLS, as a stream of bytes.
 
-use super::caller::Judge;
+use super::caller::CertificateChecker;
 use super::trust::CertificateRole;
 use super::{Connector, PeerIdentity, Port, TlsAcceptor, User, failed};
 use crate::clock;
@@ -57,8 +57,8 @@ impl TlsStream {
         let name = name.map_err(io::Error::other)?;
         let tls = ClientConnection::new(with.config.clone(), name).map_err(io::Error::other)?;
         let session = greet(socket, tls.into(), (None, HandshakeClass::Others)).await?;
-        let server = match &with.judge {
-            Some(judge) => session.other_end(judge, HandshakeClass::Others).await?,
+        let server = match &with.checker {
+            Some(checker) => session.other_end(checker, HandshakeClass::Others).await?,
             None => PeerIdentity::always(User::Server),
         };
         Ok((session, server))
@@ -76,7 +76,7 @@ impl TlsStream {
             Port::Clients | Port::Http => HandshakeClass::Clients,
         };
         let session = greet(socket, tls.into(), (for_plain, queue)).await?;
-        let caller = session.other_end(&with.judge, queue).await?;
+        let caller = session.other_end(&with.checker, queue).await?;
         Ok((session, caller))
     }
 
@@ -84,17 +84,17 @@ impl TlsStream {
     /// session, because threads can't share the sockets of the simulator.
     fn other_end(
         &self,
-        judge: &Judge,
+        checker: &CertificateChecker,
         queue: HandshakeClass,
     ) -> impl Future<Output = io::Result<PeerIdentity>> + use<> {
         let chain = self.tls.peer_certificates().map(<[_]>::to_vec);
-        let (at, judge) = (clock::since_1970(), judge.clone());
+        let (at, checker) = (clock::since_1970(), checker.clone());
         async move {
             if chain.is_none() {
-                return Ok(PeerIdentity::of(None, at, &judge));
+                return Ok(PeerIdentity::of(None, at, &checker));
             }
             // Checking signatures takes time, too.
-            let check = move || PeerIdentity::of(chain.as_deref(), at, &judge);
+            let check = move || PeerIdentity::of(chain.as_deref(), at, &checker);
             aside(queue, check).await
         }
     }

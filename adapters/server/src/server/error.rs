@@ -11,7 +11,7 @@ use tenure_core::bootstrap::OtherList;
 use tenure_core::config::{ConfigError, FormError};
 use tenure_disk::DiskError;
 use tenure_rt::tls::IssueError;
-use tenure_tcp::FoundingError;
+use tenure_tcp::BootstrapError;
 
 /// Why a server did not start. At most its own data directory has changed.
 #[derive(Debug, thiserror::Error)]
@@ -84,7 +84,7 @@ pub enum StartError {
     Join(#[from] JoinError),
     /// The cluster exists already, or cannot be founded with this data directory.
     #[error(transparent)]
-    Founding(#[from] FoundingError),
+    Bootstrap(#[from] BootstrapError),
     /// The data directory has agreed to another list of members.
     #[error(transparent)]
     OtherList(#[from] OtherList),

@@ -1,7 +1,7 @@
 //! Servers that found a cluster together, and other servers at their addresses.
 
 use super::{listen, test};
-use crate::bootstrap::{FoundingError, found};
+use crate::bootstrap::{BootstrapError, found};
 use crate::link::{self, First};
 use bytes::BytesMut;
 use std::time::Duration;
@@ -22,20 +22,20 @@ const CLUSTER: ClusterId = ClusterId([1; 16]);
 
 /// Server 1 of two, with the result of the founding and its reports meanwhile.
 struct Seeker {
-    end: JoinHandle<Result<Founders, FoundingError>>,
+    end: JoinHandle<Result<Founders, BootstrapError>>,
     waits: watch::Receiver<String>,
 }
 
 impl Seeker {
-    async fn waits_for(&mut self, words: &str) {
-        let says = self.waits.wait_for(|text| text.contains(words));
+    async fn waits_for(&mut self, messages: &str) {
+        let says = self.waits.wait_for(|text| text.contains(messages));
         let said = clock::timeout(PATIENCE, says)
             .await
             .map(|said| said.is_ok());
-        assert_eq!(said, Some(true), "{words:?}: {:?}", *self.waits.borrow());
+        assert_eq!(said, Some(true), "{messages:?}: {:?}", *self.waits.borrow());
     }
 
-    async fn end(self) -> Result<Founders, FoundingError> {
+    async fn end(self) -> Result<Founders, BootstrapError> {
         let end = clock::timeout(PATIENCE, self.end).await;
         end.expect("it goes on").expect("it does not panic")
     }
@@ -51,12 +51,12 @@ async fn seeker() -> (Seeker, Listener) {
     };
     let members = [(ONE, one), (TWO, two)].map(member).to_vec();
     let config = Config::new(CLUSTER, ONE, members).expect("it is right");
-    let founding = Bootstrap::begin(config, None, Incarnation::new(10)).expect("it kept nothing");
+    let bootstrap = Bootstrap::begin(config, None, Incarnation::new(10)).expect("it kept nothing");
     let (says, waits) = watch::channel(String::new());
     let end = spawn(async move {
         found(
             (&own, Dialer::PLAIN),
-            founding,
+            bootstrap,
             |_: &BootstrapRecord| Ok(()),
             &says,
         )
@@ -71,26 +71,26 @@ async fn answer(listener: &Listener, answer: impl Fn(&BootstrapMessage) -> Body)
     let mut stream = incoming.greet().await.expect("there is nothing to do");
     let mut input = BytesMut::new();
     let heard = link::hear_first(&mut stream, &mut input).await;
-    let First::Founding(question) = heard.expect("it asks") else {
+    let First::Bootstrap(request) = heard.expect("it asks") else {
         panic!("it has no cluster yet");
     };
-    let header = peer::founding_header(&question);
-    let said = link::say(&mut stream, &header, &answer(&question)).await;
+    let header = peer::bootstrap_header(&request);
+    let said = link::say(&mut stream, &header, &answer(&request)).await;
     said.expect("it hears the answer");
 }
 
 /// The answer of server 2, which agrees to every question.
-fn agrees(question: &BootstrapMessage) -> Body {
-    let stage = match &question.stage {
+fn agrees(request: &BootstrapMessage) -> Body {
+    let stage = match &request.stage {
         BootstrapStage::Agreed(founders) => BootstrapStage::Agreed(founders.clone()),
         BootstrapStage::Alone | BootstrapStage::Founded(_) => BootstrapStage::Alone,
     };
-    Body::Founding(BootstrapMessage {
-        node: question.to,
-        to: question.node,
+    Body::Bootstrap(BootstrapMessage {
+        node: request.to,
+        to: request.node,
         incarnation: Incarnation::new(20),
         stage,
-        ..question.clone()
+        ..request.clone()
     })
 }
 
@@ -116,8 +116,8 @@ fn a_server_refused_by_a_foreign_one_says_so_and_retries() {
             },
         ];
         for refusal in strangers {
-            let words = format!("the server at that address refuses this one: {refusal}");
-            refuse_until(&mut seeker, &words, &other, refusal).await;
+            let messages = format!("the server at that address refuses this one: {refusal}");
+            refuse_until(&mut seeker, &messages, &other, refusal).await;
         }
         let serves = async {
             loop {
@@ -135,14 +135,19 @@ fn a_server_refused_by_a_foreign_one_says_so_and_retries() {
 }
 
 /// Refuses every question until the founding server reports these words.
-async fn refuse_until(seeker: &mut Seeker, words: &str, other: &Listener, refusal: HelloRefusal) {
+async fn refuse_until(
+    seeker: &mut Seeker,
+    messages: &str,
+    other: &Listener,
+    refusal: HelloRefusal,
+) {
     let refuses = async {
         loop {
             answer(other, |_| Body::Refused(refusal)).await;
         }
     };
     tenure_rt::select! { biased;
-        () = seeker.waits_for(words) => {}
+        () = seeker.waits_for(messages) => {}
         () = refuses => {}
     }
 }
@@ -164,7 +169,7 @@ fn a_server_refused_by_its_own_cluster_exits() {
         for last in last_words {
             let (seeker, other) = seeker().await;
             answer(&other, |_| Body::Refused(last)).await;
-            let Err(FoundingError::Refused { me, refusal, .. }) = seeker.end().await else {
+            let Err(BootstrapError::Refused { me, refusal, .. }) = seeker.end().await else {
                 panic!("it goes on after {last}");
             };
             assert_eq!((me, refusal), (ONE, last));

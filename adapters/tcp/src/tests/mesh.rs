@@ -298,8 +298,8 @@ fn a_foreign_server_is_told_why_it_is_refused() {
         let config = config(2, 7, &addresses);
         let handshake = PeerHandshake::new(config, Incarnation::new(5), Boot::new(1));
         let hello = Body::Hello(handshake.hello(NodeId::new(1)));
-        let word = peer::encode(&handshake.header(), &hello).to_bytes();
-        let mut heard = says(&addresses[0], &word).await;
+        let message = peer::encode(&handshake.header(), &hello).to_bytes();
+        let mut heard = says(&addresses[0], &message).await;
         let frame = peer::decode(&mut heard).expect("it is a frame");
         let refused = Body::Refused(HelloRefusal::Cluster {
             expected: ClusterId([1; 16]),
@@ -330,9 +330,9 @@ fn a_foreign_server_and_one_wrong_member_do_not_stop_a_server() {
         let three = start(&config(3, 1, &addresses), next(), 103);
         three.wait_for("2 up", 1).await;
         let hello = Body::Hello(handshake.hello(NodeId::new(3)));
-        let word = peer::encode(&handshake.header(), &hello).to_bytes();
+        let message = peer::encode(&handshake.header(), &hello).to_bytes();
         assert!(
-            !says(&addresses[2], &word).await.is_empty(),
+            !says(&addresses[2], &message).await.is_empty(),
             "it is told why"
         );
         // Server 2 also connected to member 1. Both keep running.

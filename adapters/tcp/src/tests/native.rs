@@ -138,7 +138,7 @@ impl Connection {
         };
         let hello = this.heard().await;
         assert!(
-            matches!(hello.word, ServerMessage::Hello { .. }),
+            matches!(hello.message, ServerMessage::Hello { .. }),
             "{hello:?}"
         );
         this
@@ -203,7 +203,7 @@ fn requests_are_answered_each_under_its_own_name() {
             let heard = connection.heard().await;
             assert_eq!(heard.id, RequestId::new(id));
             assert!(
-                matches!(heard.word, ServerMessage::Servers { .. }),
+                matches!(heard.message, ServerMessage::Servers { .. }),
                 "{heard:?}"
             );
         }
@@ -244,11 +244,11 @@ fn a_declared_length_of_4_gib_is_answered_and_closed() {
         let mut caller = ClientConnection::default();
         let hello = caller.read(&mut heard).expect("it is an answer");
         assert!(matches!(
-            hello.expect("it came").word,
+            hello.expect("it came").message,
             ServerMessage::Hello { .. }
         ));
-        let word = caller.read(&mut heard).expect("it is an answer");
-        let ServerMessage::Rejected(rejection) = word.expect("it came").word else {
+        let message = caller.read(&mut heard).expect("it is an answer");
+        let ServerMessage::Rejected(rejection) = message.expect("it came").message else {
             panic!("it took a string of 4 GiB");
         };
         assert_eq!(rejection.code, codes::TOO_LONG.number);
@@ -293,7 +293,7 @@ fn a_client_that_does_not_authenticate_loses_its_connection_slot() {
         let (mut user, mut guesser) = (connect(None).await, connect(None).await);
         user.authenticate(API_KEY).await;
         assert!(matches!(
-            user.heard().await.word,
+            user.heard().await.message,
             ServerMessage::Authenticated { .. }
         ));
         guesser.authenticate("tnr_bad").await;
@@ -302,7 +302,7 @@ fn a_client_that_does_not_authenticate_loses_its_connection_slot() {
         for known in [&mut operator, &mut owner, &mut user] {
             known.ask(&[(1, Ask::Servers)]).await;
             assert!(matches!(
-                known.heard().await.word,
+                known.heard().await.message,
                 ServerMessage::Servers { .. }
             ));
         }
@@ -320,7 +320,7 @@ fn a_connection_ends_at_once_with_the_certificate_of_its_client() {
         for known in [&mut operator, &mut owner] {
             known.ask(&[(1, Ask::Servers)]).await;
             assert!(matches!(
-                known.heard().await.word,
+                known.heard().await.message,
                 ServerMessage::Servers { .. }
             ));
         }
@@ -328,7 +328,7 @@ fn a_connection_ends_at_once_with_the_certificate_of_its_client() {
         owner.closed().await;
         operator.ask(&[(2, Ask::Servers)]).await;
         assert!(matches!(
-            operator.heard().await.word,
+            operator.heard().await.message,
             ServerMessage::Servers { .. }
         ));
     });

@@ -13,9 +13,9 @@ impl World {
     /// The server answers with another value in a register of one byte.
     fn answer_with(&mut self, reply: &Reply, (register, known, value): (u16, u8, u8)) {
         let number = self.asked.remove(0).number;
-        let (link, edge) = self.edge.as_mut().unwrap();
+        let (link, connection) = self.connection.as_mut().unwrap();
         let (link, mut out) = (*link, BytesMut::new());
-        assert!(edge.reply(&config(), number, reply, &mut out));
+        assert!(connection.reply(&config(), number, reply, &mut out));
         let [high, low] = register.to_be_bytes();
         let at = out.windows(3).position(|three| three == [high, low, known]);
         out[at.expect("the answer sets it") + 2] = value;
@@ -59,28 +59,28 @@ fn an_event_of_a_new_kind_is_stepped_over() {
         wait_ms: 15_000,
     })));
     let known = transition(2, What::Granted);
-    let past = EventPage {
+    let page = EventPage {
         transitions: vec![transition(1, What::Written), known.clone()],
         upto: moment(2),
         is_cut: false,
     };
     let (slot, stamp) = (Slot::new(9), ClusterTime::ZERO);
     world.answer_with(
-        &Reply::Events { past, slot, stamp },
+        &Reply::Events { page, slot, stamp },
         (numbers::EVENT, 12, 13),
     );
     let heard = world.take_heard();
     let [
         Output::Answer {
             call: of,
-            result: Ok(ServerMessage::Events { past, .. }),
+            result: Ok(ServerMessage::Events { page, .. }),
         },
     ] = &heard[..]
     else {
         panic!("{heard:?}")
     };
-    assert_eq!((*of, &past.transitions), (call, &vec![known]));
-    assert!(past.is_cut, "its user asks how the lock is");
+    assert_eq!((*of, &page.transitions), (call, &vec![known]));
+    assert!(page.is_cut, "its user asks how the lock is");
     assert_eq!(world.servers.len(), 1);
     assert!(world.believes_ms().is_some());
 }

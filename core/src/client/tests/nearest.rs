@@ -159,18 +159,19 @@ fn it_measures_soon_and_then_seldom_and_never_a_single_server() {
 fn probed(config: &Config, reply: &Reply, takes_ms: [u64; 5]) -> Option<Duration> {
     let mut probe = World::plain().client.probe();
     let (mut input, mut output, mut now) = (BytesMut::new(), BytesMut::new(), BEGAN);
-    let mut edge = ServerConnection::new(Principal::Local, config, &mut input);
+    let mut connection = ServerConnection::new(Principal::Local, config, &mut input);
     for ms in takes_ms {
         now = now.plus(Duration::from_millis(ms));
         if let ControlFlow::Break(round_trip) = probe.read(now, &mut input, &mut output) {
             return round_trip;
         }
         let mut asked = Vec::new();
-        edge.read(config, &mut output, &mut asked, &mut input)
+        connection
+            .read(config, &mut output, &mut asked, &mut input)
             .unwrap();
         for one in asked {
             assert!(matches!(one.request.ask, Ask::Read(_)));
-            edge.reply(config, one.number, reply, &mut input);
+            connection.reply(config, one.number, reply, &mut input);
         }
     }
     panic!("a probe ends after a hello, a read and three pings");

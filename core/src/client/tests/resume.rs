@@ -5,7 +5,7 @@ use crate::node::input::Query;
 use crate::query::SessionContents;
 use crate::token::SessionText;
 
-fn question() -> Want {
+fn query() -> Want {
     Want::Ask(Ask::Read(Query::SessionContents {
         session: SESSION,
         after: Fence::default(),
@@ -19,7 +19,7 @@ fn had(grace_ms: Option<u32>) -> Reply {
         ..grant(Life::Session)
     };
     Reply::SessionContents {
-        belongings: Ok(SessionContents {
+        contents: Ok(SessionContents {
             session: SESSION,
             identifier: Bytes::new(),
             ttl_ms: 10_000,
@@ -44,7 +44,7 @@ fn back() -> (World, CallId) {
     };
     let client = Client::new(settings(2, Some(10_000)), Seed::new(1), BEGAN);
     let mut world = World::with(client.resuming(session));
-    let call = world.want(question());
+    let call = world.want(query());
     let shown = world.answer(&Reply::Resumed).ask;
     let (session, secret) = (SESSION, SECRET);
     assert_eq!(shown, Ask::Resume { session, secret });
@@ -74,7 +74,7 @@ fn what_ends_before_the_session_is_not_believed_in_for_longer() {
     let (mut world, _) = back();
     let mut had = had(None);
     if let Reply::SessionContents {
-        belongings: Ok(of), ..
+        contents: Ok(of), ..
     } = &mut had
     {
         of.grants[0].remaining_ms = Some(3_000);
@@ -104,7 +104,7 @@ fn a_claim_waits_until_it_is_known_which_numbers_are_free() {
 fn a_session_that_is_gone_is_said_to_be_and_no_other_opened() {
     let (mut world, call) = back();
     world.answer(&Reply::SessionContents {
-        belongings: Err(Refusal::SessionGone),
+        contents: Err(Refusal::SessionGone),
         tokens: vec![],
         slot: Slot::new(9),
     });
@@ -131,7 +131,7 @@ fn a_wrong_secret_is_no_way_back() {
     };
     let client = Client::new(settings(2, Some(10_000)), Seed::new(1), BEGAN);
     let mut world = World::with(client.resuming(session));
-    let call = world.want(question());
+    let call = world.want(query());
     world.answer(&Reply::Failed(Failure::BadProof));
     let result = Err(Failed::SessionLost);
     assert!(
@@ -160,7 +160,7 @@ fn one_that_lives_by_its_connection_is_believed_in_for_its_grace() {
 #[test]
 fn the_client_that_opened_a_session_adopts_nothing_from_its_contents() {
     let mut world = World::session();
-    world.want(question());
+    world.want(query());
     world.answer(&had(None));
     assert_eq!(world.client.belief(FENCE), None);
 }

@@ -35,7 +35,7 @@ fn when_a_server_dies_the_next_is_asked_at_once_and_then_they_get_a_rest() {
 fn a_silent_server_is_pinged_and_given_up() {
     let mut world = World::plain();
     world.want(Want::Ask(Ask::Servers));
-    let link = world.edge.take().unwrap(); // it neither receives nor sends anything
+    let link = world.connection.take().unwrap(); // it neither receives nor sends anything
     world.pass(1_900);
     assert_eq!(world.servers.len(), 1);
     world.pass(200);

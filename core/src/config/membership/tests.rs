@@ -73,7 +73,7 @@ fn one_that_is_not_ready_does_not_hold_up_another() {
     let shared = changed(&shared, &add(5, Role::Voter)).unwrap();
     let grown = turned(&shared, &[5]).unwrap();
     assert_eq!(voters(&grown), [1, 2, 3, 5]);
-    assert_eq!(grown.newcomers().collect::<Vec<_>>(), [node(4)]);
+    assert_eq!(grown.joining().collect::<Vec<_>>(), [node(4)]);
 }
 
 fn drain(number: u64) -> Change {
@@ -250,7 +250,7 @@ fn an_invitation_is_used_once_and_in_time() {
     );
     let invited = changed(&cluster(1), &invite(false)).unwrap();
     let joined = changed(&invited, &join(2)).unwrap();
-    assert_eq!(joined.newcomers().collect::<Vec<_>>(), [node(2)]);
+    assert_eq!(joined.joining().collect::<Vec<_>>(), [node(2)]);
     assert_eq!(changed(&joined, &join(3)), Err(ChangeConflict::NotInvited));
     let late = ClusterTime::from_nanos(2_000_000);
     let now = invited.mark().change;

@@ -8,7 +8,7 @@ use super::indirect::FULL_NAME_BYTES_MAX;
 use super::records::{put_mode, take_key, take_mode, take_tags};
 use crate::ids::{Fence, ItemId, SessionId, TicketId, Version};
 use crate::limits::{
-    BLOCKERS_SHOWN_MAX, CIRCLE_SHOWN_MAX, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX,
+    BLOCKERS_SHOWN_MAX, CYCLE_SHOWN_MAX, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX,
     PRINCIPAL_BYTES_MAX, ZONE_NAME_BYTES_MAX,
 };
 use crate::machine::UserFull;
@@ -430,7 +430,7 @@ impl SnapshotField for Vec<Blocker> {
 
     fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
         let count = from.u8()?;
-        if usize::from(count) > BLOCKERS_SHOWN_MAX.max(CIRCLE_SHOWN_MAX) {
+        if usize::from(count) > BLOCKERS_SHOWN_MAX.max(CYCLE_SHOWN_MAX) {
             return from.bad(1, "as many blockers as are shown", count.into());
         }
         let blocker = |_| {

@@ -95,7 +95,7 @@ fn put_connections(to: &mut Writer<'_>, connections: &SessionConnections) {
     to.u32(connections.grace_ms);
     to.count(connections.servers.len());
     for support in &connections.servers {
-        to.command_id(support.word);
+        to.command_id(support.report);
         to.stamp(support.until);
     }
 }
@@ -106,12 +106,12 @@ fn take_connections(from: &mut Reader<'_>) -> ReadResult<Box<SessionConnections>
     let count = from.count(u64_of(HELD_UP_BY_MAX), "as many as hold up one session")?;
     let mut servers: Vec<Support> = Vec::new();
     for _ in 0..count {
-        let word = from.command_id()?;
-        if servers.last().map(|last| last.word.node) >= Some(word.node) {
-            return from.bad(24, "a server after the one before", word.node.get());
+        let report = from.command_id()?;
+        if servers.last().map(|last| last.report.node) >= Some(report.node) {
+            return from.bad(24, "a server after the one before", report.node.get());
         }
         let until = from.stamp()?;
-        servers.push(Support { word, until });
+        servers.push(Support { report, until });
     }
     Ok(Box::new(SessionConnections { grace_ms, servers }))
 }

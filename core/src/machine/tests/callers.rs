@@ -3,7 +3,7 @@
 
 use super::convert::convert;
 use super::*;
-use crate::limits::{ANSWER_MS, PLACE_KEPT};
+use crate::limits::{ANSWER_MS, POSITION_KEPT};
 
 const WAIT_MS: u64 = 600_000;
 
@@ -74,7 +74,7 @@ fn a_claim_with_a_key_keeps_its_position_for_a_while_and_no_lock_waits_for_it() 
     assert_eq!(world.queue(), [gone, living]);
     world.left(gone, false);
     assert_eq!(world.free(alice), [Event::Offered { ticket: living }]);
-    let kept = u64::try_from(PLACE_KEPT.as_millis()).unwrap();
+    let kept = u64::try_from(POSITION_KEPT.as_millis()).unwrap();
     let confirm = || Operation::Confirm { ticket: living };
     let (answer, _) = world.told(Client::None, confirm());
     let offered = Answer::Offered { ticket: living };
@@ -282,7 +282,7 @@ fn a_conversion_stands_before_others_though_its_caller_left() {
 /// share the lock again after a while.
 #[test]
 fn a_conversion_is_kept_for_a_while_for_a_server_that_hangs() {
-    let kept = u64::try_from(PLACE_KEPT.as_millis()).unwrap();
+    let kept = u64::try_from(POSITION_KEPT.as_millis()).unwrap();
     for is_dead in [false, true] {
         let mut world = World::new();
         let shared = || acquire("a", Shared, Life::Static, 0);
@@ -347,7 +347,7 @@ fn a_claim_whose_server_forgot_its_offer_ends() {
     world.ask(Client::None, acquire("b", Exclusive, Life::Static, 0));
     let passed = Event::PassedOver { ticket: named };
     assert_eq!(world.pass(ANSWER_MS), [cancelled(nameless), passed]);
-    let kept = u64::try_from(PLACE_KEPT.as_millis()).unwrap();
+    let kept = u64::try_from(POSITION_KEPT.as_millis()).unwrap();
     assert_eq!(world.pass(kept - 1), []);
     assert_eq!(world.pass(1), [cancelled(named)]);
 }

@@ -374,7 +374,7 @@ fn claims_whose_server_left_the_cluster_end() {
         let cancelled = Answer::Refused(Refusal::Cancelled);
         assert_eq!(ends(&events), [(nameless, cancelled.clone())]);
         world.granted(Client::None, shared(600_000));
-        let kept = u64::try_from(limits::PLACE_KEPT.as_millis()).unwrap();
+        let kept = u64::try_from(limits::POSITION_KEPT.as_millis()).unwrap();
         assert_eq!(world.pass(kept - 1), []);
         assert_eq!(ends(&world.pass(1)), [(named, cancelled)]);
     }

@@ -1,7 +1,7 @@
 //! Deadlocks: claims that would wait for each other in a circle.
 
 use super::*;
-use crate::limits::{CIRCLE_SHOWN_MAX, DEADLOCK_SEARCHES_MAX};
+use crate::limits::{CYCLE_SHOWN_MAX, DEADLOCK_SEARCHES_MAX};
 use crate::machine::DryRun;
 use crate::machine::command::Convert;
 use std::format;
@@ -348,7 +348,7 @@ fn the_claims_of_one_session_are_looked_at_as_far_as_a_search_goes() {
 
 #[test]
 fn a_long_cycle_is_reported_by_its_beginning_and_its_end() {
-    let count = CIRCLE_SHOWN_MAX + 3;
+    let count = CYCLE_SHOWN_MAX + 3;
     let mut clients = Clients::new(count);
     let name = |number: usize| format!("lock-{number}");
     for client in 0..count {
@@ -358,7 +358,7 @@ fn a_long_cycle_is_reported_by_its_beginning_and_its_end() {
         clients.wait(client, &name(client + 1));
     }
     let cycle = clients.cycle(count - 1, "lock-0");
-    let told: Vec<String> = (0..CIRCLE_SHOWN_MAX - 1)
+    let told: Vec<String> = (0..CYCLE_SHOWN_MAX - 1)
         .chain([count - 1])
         .map(|client| format!("client-{client}"))
         .collect();
@@ -423,7 +423,7 @@ fn a_dry_run_reports_the_deadlock_of_a_conversion() {
             wait_ms: A_MINUTE,
         }),
     };
-    let DryRun::Fail(foreseen) = clients.world.machine.forecast(&command) else {
+    let DryRun::Fail(foreseen) = clients.world.machine.dry_run(&command) else {
         panic!("it would wait for itself");
     };
     assert_eq!(told(&Answer::Refused(foreseen)), ["client-1", "client-0"]);

@@ -109,7 +109,7 @@ proptest! {
             if load.machine.is_behind() || !load.machine.zones.contains_key(&command.zone) {
                 continue;
             }
-            let forecast = load.machine.forecast(&command);
+            let outcome = load.machine.dry_run(&command);
             let before = held(&load.machine);
             let (stamp, slot) = (load.machine.stamp(), load.machine.applied().next());
             let entry = Entry::new(EntryKind::Batch, stamp, &[codec::encode(&command)]);
@@ -123,7 +123,7 @@ proptest! {
             let is_served = |event: &&Event| matches!(event, Event::Ended { answer: Answer::Granted(_), .. });
             let served = events.iter().filter(is_served).count();
             let lost = before.difference(&held(&load.machine)).copied().collect();
-            let same = match (&forecast, answer) {
+            let same = match (&outcome, answer) {
                 (DryRun::Get(parts), Answer::Granted(grant)) => {
                     parts.iter().all(|part| grant.parts.of(&part.key) == Some(part))
                 }
@@ -133,7 +133,7 @@ proptest! {
                 (DryRun::Fail(expected), Answer::Refused(refusal)) => expected == refusal,
                 _ => false,
             };
-            prop_assert!(same, "{:?} was told {:?}, and was {:?}; lost {:?}", command, forecast, answer, lost);
+            prop_assert!(same, "{:?} was told {:?}, and was {:?}; lost {:?}", command, outcome, answer, lost);
             load.learn(&events);
         }
     }

@@ -16,7 +16,7 @@ pub(super) struct Follower {
 }
 
 fn past(machine: &Machine, zone: ZoneId, after: EventId) -> EventPage {
-    machine.past(zone, Some(after), 7, |_| true)
+    machine.event_page(zone, Some(after), 7, |_| true)
 }
 
 impl Follower {
@@ -86,7 +86,7 @@ fn last_of(world: &World, name: &str) -> Vec<Transition> {
     let (name, zone) = (path(name), ZoneId::new(world.zone));
     let past = world
         .machine
-        .past(zone, None, 100, |key| key == name.as_bytes());
+        .event_page(zone, None, 100, |key| key == name.as_bytes());
     past.transitions
 }
 
@@ -212,7 +212,7 @@ fn what_has_no_room_is_forgotten_and_that_is_told() {
     assert!(!rest.is_cut);
     assert_eq!(rest.transitions, seen.transitions[2..]);
     assert_eq!(rest.upto, EventId::end_of(last.slot));
-    let last = |limit| world.machine.past(zone, None, limit, |_| true).is_cut;
+    let last = |limit| world.machine.event_page(zone, None, limit, |_| true).is_cut;
     assert!(
         last(10),
         "the answer tells that earlier transitions are missing"

@@ -2,7 +2,7 @@
 
 use super::super::command::Unheard;
 use super::*;
-use crate::limits::{ANSWERED_MAX, PLACE_KEPT};
+use crate::limits::{ANSWERED_MAX, POSITION_KEPT};
 use alloc::vec;
 
 const WAIT_MS: u64 = 600_000;
@@ -30,7 +30,7 @@ impl World {
 /// The client is gone, or it retries with its key.
 #[test]
 fn a_static_grant_that_no_client_heard_of_ends_unless_it_is_asked_for_again() {
-    let kept = u64::try_from(PLACE_KEPT.as_millis()).unwrap();
+    let kept = u64::try_from(POSITION_KEPT.as_millis()).unwrap();
     for (waits, comes_back) in [(false, false), (false, true), (true, false), (true, true)] {
         let mut world = World::new();
         let (fence, request) = if waits {
@@ -69,7 +69,7 @@ fn a_static_grant_that_no_client_heard_of_ends_unless_it_is_asked_for_again() {
 /// connection reports its own answer.
 #[test]
 fn a_static_grant_ends_once_no_client_got_any_of_its_answers() {
-    let kept = u64::try_from(PLACE_KEPT.as_millis()).unwrap();
+    let kept = u64::try_from(POSITION_KEPT.as_millis()).unwrap();
     for heard in [None, Some(0), Some(1), Some(2)] {
         let mut world = World::new();
         let fence = world.granted(key(1), forever(0)).fence;
@@ -103,7 +103,7 @@ fn a_static_grant_remembers_a_limited_number_of_answers() {
         for request in first..=world.seq {
             world.unheard(fence, None, request);
         }
-        world.pass(u64::try_from(PLACE_KEPT.as_millis()).unwrap());
+        world.pass(u64::try_from(POSITION_KEPT.as_millis()).unwrap());
         assert_eq!(world.is_held(), more > 0);
     }
 }
@@ -118,7 +118,7 @@ fn a_static_grant_whose_session_ended_before_the_report_ends_after_a_while() {
     world.pass(5_000);
     assert!(world.is_held());
     world.unheard(fence, Some(session), request);
-    world.pass(u64::try_from(PLACE_KEPT.as_millis()).unwrap());
+    world.pass(u64::try_from(POSITION_KEPT.as_millis()).unwrap());
     assert!(!world.is_held());
 }
 

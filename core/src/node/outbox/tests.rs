@@ -23,24 +23,24 @@ fn accepted(to: u64, upto: u64) -> Output {
 fn waiting_outputs_are_bounded() {
     let mut outbox = Outbox::new(Ballot::ZERO);
     let mut out = Vec::new();
-    let most = u64::try_from(HELD_WORDS_MAX).unwrap();
+    let most = u64::try_from(HELD_OUTPUTS_MAX).unwrap();
     for slot in 1..=most + 9 {
         let until = Until::Record(RecordNo::new(slot));
         outbox.until(until, accepted(2, slot), &mut out);
     }
     let promise = Until::Promise(BALLOT);
     outbox.until(promise, accepted(3, 1), &mut out);
-    assert_eq!((outbox.words(), out.len()), (HELD_WORDS_MAX, 0));
+    assert_eq!((outbox.held_count(), out.len()), (HELD_OUTPUTS_MAX, 0));
     // Outputs that need not wait leave at once.
     outbox.until(Until::Now, accepted(4, 1), &mut out);
     assert_eq!(out.len(), 1);
     outbox.durable(RecordNo::new(2), &mut out);
-    assert_eq!((outbox.words(), out.len()), (HELD_WORDS_MAX - 2, 3));
+    assert_eq!((outbox.held_count(), out.len()), (HELD_OUTPUTS_MAX - 2, 3));
     outbox.until(promise, accepted(3, 1), &mut out);
     outbox.promised(BALLOT, &mut out);
     assert_eq!(out.last(), Some(&accepted(3, 1)), "there is room again");
     outbox.durable(RecordNo::new(most + 9), &mut out);
-    assert_eq!((outbox.words(), out.len()), (0, HELD_WORDS_MAX + 2));
+    assert_eq!((outbox.held_count(), out.len()), (0, HELD_OUTPUTS_MAX + 2));
 }
 
 #[test]

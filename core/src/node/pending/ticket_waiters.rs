@@ -35,24 +35,27 @@ impl PendingCommands {
     pub(in crate::node) fn callers(
         &self,
     ) -> impl Iterator<Item = (Tag, (&Identity, ZoneId), TicketId)> {
-        self.tickets.iter().flat_map(|(ticket, line)| {
-            let tags = line.tags.iter();
-            tags.map(|(tag, (_, who))| (*tag, (who, line.zone), *ticket))
+        self.tickets.iter().flat_map(|(ticket, waiters)| {
+            let tags = waiters.tags.iter();
+            tags.map(|(tag, (_, identity))| (*tag, (identity, waiters.zone), *ticket))
         })
     }
 
     /// The callers of a ticket, without those that have asked to leave.
     pub(in crate::node) fn staying(&self, ticket: TicketId) -> Vec<Tag> {
-        let line = self.tickets.get(&ticket);
-        let tags = line.into_iter().flat_map(|line| line.tags.keys().copied());
+        let waiters = self.tickets.get(&ticket);
+        let tags = waiters
+            .into_iter()
+            .flat_map(|waiters| waiters.tags.keys().copied());
         tags.filter(|tag| !self.by_tag.contains_key(tag)).collect()
     }
 
     /// Whether a claim continues to wait without this caller: it belongs to a session, or converts a
     /// grant and has a key.
     pub(in crate::node) fn outlives_caller(&self, ticket: TicketId, tag: Tag) -> bool {
-        let line = self.tickets.get(&ticket);
-        let caller = line.and_then(|line| Some((line.converts, line.tags.get(&tag)?.0)));
+        let waiters = self.tickets.get(&ticket);
+        let caller =
+            waiters.and_then(|waiters| Some((waiters.converts, waiters.tags.get(&tag)?.0)));
         matches!(
             caller,
             Some((_, Client::Session { .. }) | (true, Client::Key(_)))
@@ -60,8 +63,8 @@ impl PendingCommands {
     }
 
     /// Whether a caller with this identity waits for the ticket at this server.
-    pub(in crate::node) fn has_caller(&self, ticket: TicketId, who: &Identity) -> bool {
-        let line = self.tickets.get(&ticket);
-        line.is_some_and(|line| line.tags.values().any(|(_, by)| by == who))
+    pub(in crate::node) fn has_caller(&self, ticket: TicketId, identity: &Identity) -> bool {
+        let waiters = self.tickets.get(&ticket);
+        waiters.is_some_and(|waiters| waiters.tags.values().any(|(_, by)| by == identity))
     }
 }

@@ -15,7 +15,7 @@ pub struct Forbidden {
     /// The verb of a rule that would allow it.
     pub verb: Verb,
     /// What the request was about.
-    pub wish: DeniedTarget,
+    pub target: DeniedTarget,
     /// The name of the zone.
     pub zone: String,
 }
@@ -44,7 +44,7 @@ impl fmt::Display for Forbidden {
         let limit = if is_served { " --max-locks N" } else { "" };
         let may_not = |what: &str| format!("may not {name} {what} in zone {zone}");
         let any_locks = format!("{name} LOCKS");
-        let (problem, right, zone) = match &self.wish {
+        let (problem, right, zone) = match &self.target {
             DeniedTarget::Lock(key) => {
                 // In a right, a `*` outside of quotes would stand for many locks.
                 let lock = locks_text(&Locks::One(key.as_bytes().into()));

@@ -36,13 +36,13 @@ impl Node {
     /// The locks of a zone on which a client may do `verb` at the moment.
     pub(super) fn reach_of(
         &self,
-        (who, zone): (&Identity, ZoneId),
+        (identity, zone): (&Identity, ZoneId),
         verb: Verb,
     ) -> Result<Reach<'_>, Unauthenticated> {
         let rights = self.machine.shared().rights();
-        Ok(match self.user(who.principal)? {
+        Ok(match self.user(identity.principal)? {
             User::Named(name) if rights.enforcement() == Enforcement::On => {
-                rights.reach(&who.name(name), verb, Some(zone))
+                rights.reach(&identity.name(name), verb, Some(zone))
             }
             User::Named(_) | User::Local | User::Itself => Reach::ALL,
         })
@@ -60,9 +60,9 @@ impl Node {
     }
 
     /// The user that the client is, with the rights that rules give.
-    pub(in crate::node) fn whoami(&self, who: &Identity) -> Reply {
+    pub(in crate::node) fn whoami(&self, identity: &Identity) -> Reply {
         let rights = self.machine.shared().rights();
-        let user = match self.user(who.principal) {
+        let user = match self.user(identity.principal) {
             Ok(user) => user,
             Err(why) => return Reply::Failed(Failure::Unauthenticated(why)),
         };
@@ -76,8 +76,8 @@ impl Node {
                 quota,
             }])
         };
-        let name = who.name(user.name());
-        let given = match (who.principal, user) {
+        let name = identity.name(user.name());
+        let given = match (identity.principal, user) {
             (Principal::Server, _) => all(Verb::Read),
             (Principal::Root, _) | (_, User::Local | User::Itself) => all(Verb::Admin),
             (_, User::Named(_)) => rights.rights_of(&name).cloned().collect(),

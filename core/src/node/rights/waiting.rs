@@ -26,12 +26,12 @@ impl Node {
     pub(in crate::node) fn rotated(&mut self, secrets: &Secrets, authorities: Vec<String>) {
         self.proofs = Proofs::new(secrets);
         self.authorities = authorities;
-        self.judge_waiting();
+        self.reauthorize_waiters();
     }
 
     /// After a change of rights, refuses callers that may no longer have the locks for which they
     /// wait. Their claims are handled as if the callers had disconnected.
-    pub(in crate::node) fn judge_waiting(&mut self) {
+    pub(in crate::node) fn reauthorize_waiters(&mut self) {
         let mut reaches = BTreeMap::new();
         let mut barred = Vec::new();
         for (tag, by, ticket) in self.pending.callers() {
@@ -79,7 +79,7 @@ impl Node {
 
     fn bars(
         &self,
-        (who, zone): (&Identity, ZoneId),
+        (identity, zone): (&Identity, ZoneId),
         found: Found,
         reach: &Result<Reach<'_>, Unauthenticated>,
     ) -> Option<Failure> {
@@ -90,11 +90,11 @@ impl Node {
         };
         let is_meant = |lock: &[u8]| reach.has(lock);
         let lock = self.machine.lock_besides(zone, found, is_meant)?;
-        let user = self.user(who.principal).ok()?;
+        let user = self.user(identity.principal).ok()?;
         Some(Failure::Forbidden(Box::new(Forbidden {
-            user: who.name(user.name()).into_owned(),
+            user: identity.name(user.name()).into_owned(),
             verb: Verb::Lock,
-            wish: DeniedTarget::Lock(lock),
+            target: DeniedTarget::Lock(lock),
             zone: self.name_of(zone),
         })))
     }

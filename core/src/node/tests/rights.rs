@@ -337,7 +337,7 @@ fn only_the_clusters_secret_lets_servers_in() {
     world.run(MS * 20);
     assert!(matches!(world.answer(tag), Answer::Configured { .. }));
     let shared = world.nodes[&1].view().machine.shared();
-    let by = shared.history().next_back().map(|past| &*past.by);
+    let by = shared.history().next_back().map(|change| &*change.by);
     assert_eq!(by, Some("root"), "the history names the user");
 }
 
@@ -399,12 +399,12 @@ fn answers_leave_out_the_locks_that_a_user_may_not_see() {
     let listed = shown(&mut world, Query::List(listing));
     assert!(matches!(listed, Reply::Locks { page, .. } if page.locks.len() == 1 && !page.more));
     let (prefix, selector) = (Bytes::new(), None);
-    let recall = EventQuery {
+    let query = EventQuery {
         of: Scope::Locks { prefix, selector },
         ..past_of("a")
     };
-    let past = shown(&mut world, Query::Events(recall));
-    assert!(matches!(past, Reply::Events { past, .. } if past.transitions.len() == 1));
+    let page = shown(&mut world, Query::Events(query));
+    assert!(matches!(page, Reply::Events { page, .. } if page.transitions.len() == 1));
     // The user may not take the claim either, because it has another lock that the request does not
     // name.
     let force = Force {
@@ -525,11 +525,11 @@ fn a_right_that_is_taken_back_counts_at_once() {
         }
     ));
     world.run(MS * 1_100);
-    let Some(Reply::Events { past, .. }) = world.reply(watched) else {
+    let Some(Reply::Events { page, .. }) = world.reply(watched) else {
         panic!("{:?}", world.reply(watched));
     };
     assert!(
-        past.transitions.is_empty(),
+        page.transitions.is_empty(),
         "it heard nothing of the release"
     );
     configure(&mut world, Change::RemoveUser(user));

@@ -5,7 +5,7 @@ use super::*;
 /// A promise is written to four copies of the superblock, one after another.
 const SYNCS_OF_A_PROMISE: u32 = 4;
 
-type Word = (u64, u64, Boot, Message);
+type InFlight = (u64, u64, Boot, Message);
 
 /// Records on their way to a disk, one group at a time.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ pub(super) struct Slowness {
     storing: BTreeMap<u64, Storing>,
     /// How long a message takes from one server to another.
     one_way: Duration,
-    travelling: VecDeque<(HostTime, Word)>,
+    travelling: VecDeque<(HostTime, InFlight)>,
 }
 
 impl Slowness {
@@ -33,16 +33,16 @@ impl Slowness {
     pub(super) fn next_message(
         &mut self,
         now: HostTime,
-        sent: &mut VecDeque<Word>,
-    ) -> Option<Word> {
+        sent: &mut VecDeque<InFlight>,
+    ) -> Option<InFlight> {
         if self.one_way.is_zero() {
             return sent.pop_front();
         }
         let at = now.plus(self.one_way);
-        let leave = sent.drain(..).map(|word| (at, word));
+        let leave = sent.drain(..).map(|message| (at, message));
         self.travelling.extend(leave);
         let next = self.travelling.pop_front_if(|(at, _)| *at <= now);
-        next.map(|(_, word)| word)
+        next.map(|(_, message)| message)
     }
 
     /// Whether the promise waits for a slow disk. Otherwise it is durable at once.

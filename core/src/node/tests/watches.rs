@@ -27,15 +27,15 @@ fn watch(of: Scope, after: Option<EventId>) -> Ask {
     })
 }
 
-fn past(world: &World, tag: Tag) -> &EventPage {
+fn page(world: &World, tag: Tag) -> &EventPage {
     match world.reply(tag) {
-        Some(Reply::Events { past, .. }) => past,
+        Some(Reply::Events { page, .. }) => page,
         other => panic!("no past: {other:?}"),
     }
 }
 
 fn heard(world: &World, tag: Tag) -> Vec<(String, What)> {
-    let transitions = past(world, tag).transitions.iter();
+    let transitions = page(world, tag).transitions.iter();
     let heard = transitions.map(|one| (one.key.path().unwrap(), one.what));
     heard.collect()
 }
@@ -127,7 +127,7 @@ fn a_watcher_of_all_locks_gets_events_soon_and_resumes_at_another_server() {
         world.ask(leader, Client::None, acquire(path, 0));
     }
     world.run(WATCH_PAUSE * 3);
-    let first = past(&world, tag).upto;
+    let first = page(&world, tag).upto;
     assert_eq!(heard(&world, tag), [granted("a"), granted("b")]);
     world.ask(leader, Client::None, acquire("c", 0));
     let tag = world.ask(leader, Client::None, watch(all(), Some(first)));
@@ -160,10 +160,10 @@ fn a_wait_in_which_nothing_happens_ends_and_the_next_begins_there() {
         assert_eq!(world.reply(tag), None, "{:?}", world.now.since(began));
         world.run(MS);
         assert_eq!(heard(&world, tag), []);
-        let after = past(&world, tag).upto;
+        let after = page(&world, tag).upto;
         world.ask(leader, Client::None, acquire("a", 0));
         let tag = world.ask(leader, Client::None, watch(of, Some(after)));
-        let what = past(&world, tag).transitions[0].what;
+        let what = page(&world, tag).transitions[0].what;
         assert_eq!(what, What::Granted);
         world.run(Duration::from_secs(11)); // until it expired
     }
@@ -232,7 +232,7 @@ fn a_watcher_of_one_lock_is_told_that_it_may_have_missed_events() {
         Ask::Acquire(Acquire { parts, ..claim }),
     );
     world.run(MS);
-    assert!(past(&world, tag).is_cut);
+    assert!(page(&world, tag).is_cut);
     assert_eq!(heard(&world, tag), []);
 }
 
@@ -255,6 +255,6 @@ fn a_server_that_does_not_know_what_was_before_says_so() {
         limit: 10,
     }));
     let tag = world.ask(leader, Client::None, ask);
-    assert!(past(&world, tag).is_cut);
+    assert!(page(&world, tag).is_cut);
     assert_eq!(heard(&world, tag), [granted("b"), granted("c")]);
 }

@@ -7,7 +7,7 @@
 //! limit. It is forgotten once the server leads well, or after as long again without a failure.
 
 use crate::ids::{Ballot, NodeId};
-use crate::limits::REIGN_BACKOFF_MAX;
+use crate::limits::LEADERSHIP_BACKOFF_MAX;
 use crate::time::HostTime;
 use alloc::collections::BTreeMap;
 use core::time::Duration;
@@ -90,7 +90,7 @@ impl LeaderHistory {
         let known = self.failures.get(&node);
         let remembered = known.filter(|failure| now < failure.until.plus(failure.wait));
         let wait = remembered.map_or(BACKOFF, |failure| failure.wait * 2);
-        let wait = wait.min(REIGN_BACKOFF_MAX);
+        let wait = wait.min(LEADERSHIP_BACKOFF_MAX);
         let until = now.plus(wait);
         self.failures
             .insert(node, LeadershipBackoff { until, wait });

@@ -1,13 +1,13 @@
 //! Encodes answers on the server, and decodes them on the client.
 
 use super::client_connection::ServerMessage;
-use super::events::put_past;
+use super::events::put_event_page;
 use super::fields::{Field, Fields, put_rows};
 use super::numbers as n;
 use super::registers::{RegisterError, Registers, bad_value};
 use super::server_connection::OpenRequest;
-use super::session_contents::put_belongings;
-use super::views::{put_lock, put_standing, put_verdict};
+use super::session_contents::put_session_contents;
+use super::views::{put_lock, put_position, put_verdict};
 use super::work::{put_item, put_page};
 use super::{StreamError, cut, put_execute, put_fixed, put_flag, put_int, put_text};
 use crate::config::{Config, Shared};
@@ -224,10 +224,10 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config,
             digest,
         } => put_servers(out, config, (nodes, *leader), (*applied, *digest)),
         Reply::SessionContents {
-            belongings,
+            contents,
             tokens,
             slot,
-        } => put_had(out, belongings, tokens, *slot),
+        } => put_had(out, contents, tokens, *slot),
         Reply::Me { user, slot, .. } => put_user(out, user, *slot),
         // Only HTTP asks for these.
         Reply::Config { .. }
@@ -259,15 +259,15 @@ fn put_read(out: &mut BytesMut, reply: &Reply) -> u16 {
             n::LIST
         }
         Reply::Position { place, .. } => {
-            put_standing(out, place.as_ref());
+            put_position(out, place.as_ref());
             n::PLACE
         }
-        Reply::DryRun { forecast, .. } => {
-            put_forecast(out, forecast);
+        Reply::DryRun { outcome, .. } => {
+            put_dry_run(out, outcome);
             n::EXPLAIN
         }
-        Reply::Events { past, .. } => {
-            put_past(out, past);
+        Reply::Events { page, .. } => {
+            put_event_page(out, page);
             n::WATCH
         }
         Reply::Limits { page: Ok(page), .. } => {
@@ -310,12 +310,12 @@ fn put_user(out: &mut BytesMut, user: &str, slot: Slot) -> u16 {
 /// Writes what a session has, or that there is no such session.
 fn put_had(
     out: &mut BytesMut,
-    belongings: &Result<SessionContents, Refusal>,
+    contents: &Result<SessionContents, Refusal>,
     tokens: &[Token],
     slot: Slot,
 ) -> u16 {
-    let end = match belongings {
-        Ok(of) => put_belongings(out, of, tokens),
+    let end = match contents {
+        Ok(of) => put_session_contents(out, of, tokens),
         Err(refusal) => {
             put_refusal(out, refusal);
             n::REJECTED
@@ -383,8 +383,8 @@ fn put_decided(
 }
 
 /// Writes what would become of a request. A position of 0 means that it would get the locks.
-fn put_forecast(out: &mut BytesMut, forecast: &DryRun) {
-    match forecast {
+fn put_dry_run(out: &mut BytesMut, outcome: &DryRun) {
+    match outcome {
         DryRun::Get(parts) => {
             parts.put(out, n::ADD_KEY);
             put_int(out, n::POSITION, 0);

@@ -57,7 +57,7 @@ pub struct Heard {
     /// The request that it answers. Zero if it answers none.
     pub id: RequestId,
     /// The content of the answer.
-    pub word: ServerMessage,
+    pub message: ServerMessage,
 }
 
 /// The point in the log at which the answer to a query is true.
@@ -122,7 +122,7 @@ pub enum ServerMessage {
     /// Events of locks.
     Events {
         /// The events, and where to continue.
-        past: EventPage,
+        page: EventPage,
         /// The last slot that the server has applied.
         slot: Slot,
         /// The cluster's time at that slot.
@@ -131,7 +131,7 @@ pub enum ServerMessage {
     /// What a session has.
     SessionContents {
         /// The session's grants and waiting claims.
-        belongings: SessionContents,
+        contents: SessionContents,
         /// The tokens of the grants, in the same order.
         tokens: Vec<Token>,
         /// The slot at which this is true.
@@ -355,18 +355,18 @@ impl ClientConnection {
         self.mark = mark(&self.registers).or(self.mark);
         // A refusal is usable without its rows, which name only some of the holders.
         let is_refusal = matches!(end, n::REJECTED | n::LOCK_FAILED);
-        let word = match self.wrong {
+        let message = match self.wrong {
             Some(wrong) if !is_refusal => Err(wrong),
-            Some(_) | None => self.word(end).map_err(|bad| (end, bad)),
+            Some(_) | None => self.message(end).map_err(|bad| (end, bad)),
         };
         self.clear();
-        let word = word.map_err(|(answer, bad)| AnswerError::Answer {
+        let message = message.map_err(|(answer, bad)| AnswerError::Answer {
             id,
             answer,
             number: bad.number,
             what: bad.what,
         })?;
-        Ok(Heard { id, word })
+        Ok(Heard { id, message })
     }
 
     fn clear(&mut self) {
@@ -421,7 +421,7 @@ impl ClientConnection {
         Ok(())
     }
 
-    fn word(&mut self, end: u16) -> Result<ServerMessage, RegisterError> {
+    fn message(&mut self, end: u16) -> Result<ServerMessage, RegisterError> {
         let registers = &self.registers;
         Ok(match end {
             n::HELLO => ServerMessage::Hello {
@@ -445,7 +445,7 @@ impl ClientConnection {
             n::WATCH => ServerMessage::Events {
                 slot: Field::get(registers, n::LOG_INDEX)?,
                 stamp: Field::get(registers, n::AGREED_TIME_NS)?,
-                past: EventPage {
+                page: EventPage {
                     upto: Field::get(registers, n::MOMENT)?,
                     // The caller must then read the locks themselves.
                     is_cut: registers.flag(n::CUT)? || self.is_event_skipped,

@@ -93,13 +93,13 @@ pub(super) fn watch(registers: &Registers, execute: u16) -> Result<Watch, Regist
             position: registers.int(n::POSITION).unwrap_or_default(),
         }
     } else {
-        Watched::Locks(recall(registers)?)
+        Watched::Locks(event_query(registers)?)
     };
     let wait_ms = Field::get(registers, n::LOCK_WAIT_TIMEOUT_MS)?;
     Ok(Watch { what, wait_ms })
 }
 
-pub(super) fn recall(registers: &Registers) -> Result<EventQuery, RegisterError> {
+pub(super) fn event_query(registers: &Registers) -> Result<EventQuery, RegisterError> {
     let limit = Option::<usize>::get(registers, n::LIMIT)?;
     Ok(EventQuery {
         of: scope(registers)?,
@@ -127,7 +127,7 @@ fn scope(registers: &Registers) -> Result<Scope, RegisterError> {
 pub(super) fn put_watch<B: BufMut>(out: &mut B, watch: &Watch) -> u16 {
     put_int(out, n::LOCK_WAIT_TIMEOUT_MS, watch.wait_ms.max(1));
     match &watch.what {
-        Watched::Locks(recall) => put_recall(out, recall),
+        Watched::Locks(query) => put_event_query(out, query),
         Watched::Position { ticket, position } => {
             position.put(out, n::POSITION);
             ticket.put(out, n::TICKET);
@@ -136,23 +136,23 @@ pub(super) fn put_watch<B: BufMut>(out: &mut B, watch: &Watch) -> u16 {
     }
 }
 
-pub(super) fn put_recall<B: BufMut>(out: &mut B, recall: &EventQuery) -> u16 {
-    match &recall.of {
+pub(super) fn put_event_query<B: BufMut>(out: &mut B, query: &EventQuery) -> u16 {
+    match &query.of {
         Scope::Lock(key) => key.put(out, n::LOCK_NAME),
         Scope::Locks { prefix, selector } => {
             put_field!(out, prefix: [KEY_PREFIX]);
             selector.put(out, n::SELECTOR);
         }
     }
-    recall.after.put(out, n::MOMENT);
-    recall.limit.put(out, n::LIMIT);
+    query.after.put(out, n::MOMENT);
+    query.limit.put(out, n::LIMIT);
     n::WATCH
 }
 
-pub(super) fn put_past(out: &mut BytesMut, past: &EventPage) {
-    put_rows(out, &past.transitions, n::EVENT_ROW);
-    put_flag(out, n::CUT, past.is_cut);
-    past.upto.put(out, n::MOMENT);
+pub(super) fn put_event_page(out: &mut BytesMut, page: &EventPage) {
+    put_rows(out, &page.transitions, n::EVENT_ROW);
+    put_flag(out, n::CUT, page.is_cut);
+    page.upto.put(out, n::MOMENT);
 }
 
 /// Reads one row of an answer. `None` if this version does not know the kind of event.

@@ -1,7 +1,7 @@
 //! Encodes requests on the client, and decodes them on the server.
 
 use super::claim::{acquire, claimant, put_acquire};
-use super::events::{put_recall, put_watch, recall, watch};
+use super::events::{event_query, put_event_query, put_watch, watch};
 use super::fields::Field;
 use super::metadata::{put_write, write};
 use super::numbers as n;
@@ -98,7 +98,7 @@ messages! {
     }
     Query: put_query(out), query(registers, execute);
     put {
-        Query::Events(recall) => put_recall(out, recall),
+        Query::Events(query) => put_event_query(out, query),
         // Only HTTP asks the first four, and `EXPLAIN` is encoded as a request.
         Query::Config
         | Query::Snapshot
@@ -107,7 +107,7 @@ messages! {
         | Query::Explain(_) => n::CONFIGURE,
     }
     get {
-        n::WATCH => Query::Events(recall(registers)?),
+        n::WATCH => Query::Events(event_query(registers)?),
         number => {
             let what = "this server does not know the command";
             return Err(RegisterError::new(codes::INVALID_COMMAND, number, what));

@@ -112,7 +112,7 @@ impl ServerConnection {
     /// Creates the server's half of a connection of `principal`, as the transport proved it, and
     /// writes the first `HELLO`.
     pub fn new(principal: Principal, config: &Config, out: &mut BytesMut) -> Self {
-        let edge = Self {
+        let connection = Self {
             principal,
             is_known: false,
             streams: Vec::new(),
@@ -121,8 +121,8 @@ impl ServerConnection {
             next: 1,
             proved: BTreeSet::new(),
         };
-        answers::put_hello(out, edge.to(), config);
-        edge
+        answers::put_hello(out, connection.to(), config);
+        connection
     }
 
     /// Takes complete commands from the front of `bytes`. It adds requests to `asked`, and answers

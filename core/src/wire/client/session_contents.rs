@@ -19,7 +19,11 @@ pub(super) struct Rows {
     waiting: Vec<WaitingView>,
 }
 
-pub(super) fn put_belongings(out: &mut BytesMut, of: &SessionContents, tokens: &[Token]) -> u16 {
+pub(super) fn put_session_contents(
+    out: &mut BytesMut,
+    of: &SessionContents,
+    tokens: &[Token],
+) -> u16 {
     for (grant, token) in of.grants.iter().zip(tokens) {
         grant.put_fields(out);
         token.put(out, n::UNLOCK_TOKEN);
@@ -74,7 +78,7 @@ impl Rows {
     /// Ends the answer: returns all rows with their session.
     pub(super) fn end(&mut self, registers: &Registers) -> Result<ServerMessage, RegisterError> {
         let (grants, tokens) = core::mem::take(&mut self.grants).into_iter().unzip();
-        let belongings = SessionContents {
+        let contents = SessionContents {
             session: Field::get(registers, n::SESSION_ID)?,
             identifier: Field::get(registers, n::IDENTIFIER)?,
             ttl_ms: Field::get(registers, n::TTL_MS)?,
@@ -86,7 +90,7 @@ impl Rows {
             waiting: core::mem::take(&mut self.waiting),
         };
         Ok(ServerMessage::SessionContents {
-            belongings,
+            contents,
             tokens,
             slot: Field::get(registers, n::LOG_INDEX)?,
         })

@@ -39,23 +39,24 @@ fn config() -> Config {
 }
 
 /// A connection after its hello.
-fn edge() -> ServerConnection {
+fn server() -> ServerConnection {
     ServerConnection::new(Principal::Local, &config(), &mut BytesMut::new())
 }
 
 /// What the edge passes to the node, and what it answers itself.
-fn read(edge: &mut ServerConnection, bytes: &[u8]) -> (Vec<Asked>, BytesMut) {
+fn read(server: &mut ServerConnection, bytes: &[u8]) -> (Vec<Asked>, BytesMut) {
     let (mut asked, mut out) = (Vec::new(), BytesMut::new());
     let mut buffer = BytesMut::from(bytes);
-    edge.read(&config(), &mut buffer, &mut asked, &mut out)
+    server
+        .read(&config(), &mut buffer, &mut asked, &mut out)
         .unwrap();
     (asked, out)
 }
 
-fn words(bytes: &mut BytesMut) -> Vec<Heard> {
+fn messages(bytes: &mut BytesMut) -> Vec<Heard> {
     let (mut caller, mut heard) = (ClientConnection::default(), Vec::new());
-    while let Some(word) = caller.read(bytes).unwrap() {
-        heard.push(word);
+    while let Some(message) = caller.read(bytes).unwrap() {
+        heard.push(message);
     }
     heard
 }
@@ -69,7 +70,7 @@ const ID: RequestId = RequestId::new(9);
 
 /// Proves the session 0x55 to the connection, on a separate stream, so that stream 0 stays
 /// unchanged.
-fn prove(edge: &mut ServerConnection) {
+fn prove(server: &mut ServerConnection) {
     let mut out = BytesMut::new();
     put_int(&mut out, numbers::STREAM_ID, 63);
     let ask = Ask::Resume {
@@ -78,9 +79,9 @@ fn prove(edge: &mut ServerConnection) {
     };
     ClientConnection::default().ask(ID, &Client::None, &ask, &mut out);
     put_int(&mut out, numbers::STREAM_ID, 0);
-    let (asked, _) = read(edge, &out);
+    let (asked, _) = read(server, &out);
     let resumed = crate::node::output::Reply::Resumed;
-    assert!(edge.reply(&config(), asked[0].number, &resumed, &mut out));
+    assert!(server.reply(&config(), asked[0].number, &resumed, &mut out));
 }
 
 fn in_session(seq: u64) -> Client {

@@ -75,7 +75,7 @@ pub(super) fn put_verdict(out: &mut BytesMut, verdict: &Verdict) {
 }
 
 /// Writes the position of a waiting claim, or nothing if it does not wait any more.
-pub(super) fn put_standing(out: &mut BytesMut, place: Option<&PlaceView>) {
+pub(super) fn put_position(out: &mut BytesMut, place: Option<&PlaceView>) {
     let Some(place) = place else {
         return;
     };

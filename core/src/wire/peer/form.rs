@@ -90,7 +90,7 @@ heads! {
     HandOver(to: Option<NodeId>);
     TakeOver(ballot: Ballot);
     Outranked(ballot: Ballot, promised: Ballot);
-    SnapshotWish(from: Slot);
+    SnapshotWanted(from: Slot);
 }
 
 /// Gathers the parts of a frame in order.

@@ -36,13 +36,13 @@ pub struct Hello {
 }
 
 /// The header of a frame with a founding message. There is no epoch and no start at that time.
-pub fn founding_header(word: &BootstrapMessage) -> Header {
+pub fn bootstrap_header(message: &BootstrapMessage) -> Header {
     Header {
         group: GroupId::new(0),
-        cluster: cluster_hash(word.cluster),
+        cluster: cluster_hash(message.cluster),
         epoch: Epoch::new(0),
-        from: word.node,
-        incarnation: word.incarnation,
+        from: message.node,
+        incarnation: message.incarnation,
         boot: Boot::new(0),
     }
 }
@@ -232,20 +232,20 @@ impl PeerHandshake {
     /// on only with the data directory that it had when the cluster was founded (rule 36).
     pub fn answer_founder(
         &self,
-        word: &BootstrapMessage,
+        message: &BootstrapMessage,
     ) -> Result<BootstrapMessage, HelloRefusal> {
         let hello = Hello {
             version: VERSION,
-            cluster: word.cluster,
-            node: word.node,
-            to: word.to,
-            incarnation: word.incarnation,
+            cluster: message.cluster,
+            node: message.node,
+            to: message.to,
+            incarnation: message.incarnation,
             boot: Boot::new(0),
             epoch: Epoch::new(0),
             mark: self.config.shared().beginning(),
         };
         self.check_membership(&hello)?;
-        let (node, found) = (word.node, word.incarnation);
+        let (node, found) = (message.node, message.incarnation);
         match self.known.get(&node) {
             None => Err(HelloRefusal::Stands { node }),
             Some((expected, _)) if *expected != found => Err(HelloRefusal::Incarnation {
@@ -300,7 +300,7 @@ impl PeerHandshake {
     fn check_mark(&self, hello: &Hello) -> Result<(), HelloRefusal> {
         // A peer with an older configuration is let in and catches up.
         let (expected, found) = (self.config.shared().mark(), hello.mark);
-        match self.config.shared().judge(found) {
+        match self.config.shared().relation_of(found) {
             ConfigRelation::Forked => Err(HelloRefusal::Forked { expected, found }),
             ConfigRelation::Same | ConfigRelation::Behind | ConfigRelation::Ahead => Ok(()),
         }
@@ -348,7 +348,7 @@ impl PeerHandshake {
         }
         // The peer knows a change that this server has missed. After a long absence it may be the
         // server to learn that change from.
-        match shared.judge(hello.mark) {
+        match shared.relation_of(hello.mark) {
             ConfigRelation::Ahead => Ok(()),
             _ if shared.member(node).is_some() => Err(HelloRefusal::NotApproved { node }),
             ConfigRelation::Same | ConfigRelation::Behind | ConfigRelation::Forked => {

@@ -3,7 +3,7 @@
 
 use super::{Checked, Ledger, Step, Waiting, hold, nanos};
 use tenure_core::ids::{Boot, NodeId, TicketId, ZoneId};
-use tenure_core::limits::{ANSWER_MS, OFFER_MS, PLACE_KEPT};
+use tenure_core::limits::{ANSWER_MS, OFFER_MS, POSITION_KEPT};
 use tenure_core::machine::answer::{Answer, Event, Grant};
 use tenure_core::machine::command::{Client, Command, CommandId, Life, Operation};
 use tenure_core::machine::level::Level;
@@ -44,7 +44,7 @@ impl Waiting {
     /// When an offer ends. A conversion gets only one, which lasts longer while a client is there.
     pub(super) fn offer_ends(&self, now: u64, level: Level, boots: &[(NodeId, Boot)]) -> u64 {
         if level >= Level::IN_TIME && self.converts.is_some() && self.callers.are_there(boots) {
-            return self.waits_until.min(now + nanos(PLACE_KEPT));
+            return self.waits_until.min(now + nanos(POSITION_KEPT));
         }
         let comes_back = self.callers.returns || self.converts.is_some();
         let is_asked = level >= Level::IN_TIME && !comes_back;
@@ -160,7 +160,7 @@ impl Ledger {
         for waiting in &mut self.waiting {
             let is_gone_now = core::mem::take(&mut waiting.callers.is_gone_now);
             if waiting.callers.are_away && is_gone_now && !waiting.callers.are_there(boots) {
-                waiting.ends = waiting.waits_until.min(now + nanos(PLACE_KEPT));
+                waiting.ends = waiting.waits_until.min(now + nanos(POSITION_KEPT));
             }
             let was = step.before.ticket(waiting.zone, waiting.id);
             let is_asked = waiting.is_asked_in_session();
@@ -205,7 +205,7 @@ impl Ledger {
     pub(super) fn record_known_grants(&mut self, command: &Command, answer: &Answer) -> Checked {
         let (fence, ends, session) = match (&command.operation, command.client, answer) {
             (Operation::Unheard(unheard), _, Answer::Renewed { fence, ttl_ms, .. }) => {
-                let soon = self.now + nanos(PLACE_KEPT);
+                let soon = self.now + nanos(POSITION_KEPT);
                 let session = unheard.session.filter(|id| !self.is_over(Some(*id), None));
                 let ends = self.session_ends(session).unwrap_or(soon);
                 let whole = *ttl_ms == (ends - self.now) / MS;

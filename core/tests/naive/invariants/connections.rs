@@ -9,7 +9,7 @@ use tenure_core::machine::command::{Command, CommandId, Operation};
 const MS: u64 = 1_000_000;
 
 /// The last report of a server about a client.
-pub(super) struct Word {
+pub(super) struct Report {
     said: CommandId,
     /// Until when this report keeps the session alive.
     ends: u64,
@@ -25,35 +25,38 @@ impl Alive {
     pub(super) fn hear_kept(&mut self, said: CommandId, now: u64, floor: u64) {
         self.kept = now + self.ttl_ms * MS;
         if self.grace_ms.is_none() {
-            self.words.clear();
+            self.reports.clear();
         }
         let ends = self.kept;
-        self.record_report(Word { said, ends }, floor);
+        self.record_report(Report { said, ends }, floor);
     }
 
     fn hear_lost(&mut self, said: CommandId, now: u64, floor: u64) {
-        let held_up = self.words.iter().find(|word| word.said.node == said.node);
-        let held_up = held_up.map_or(0, |word| word.ends);
+        let held_up = self
+            .reports
+            .iter()
+            .find(|report| report.said.node == said.node);
+        let held_up = held_up.map_or(0, |report| report.ends);
         if let Some(grace_ms) = self.grace_ms {
             let ends = held_up.min(now + grace_ms * MS);
-            self.record_report(Word { said, ends }, floor);
+            self.record_report(Report { said, ends }, floor);
         }
     }
 
     /// Records a report. A late one changes nothing.
-    fn record_report(&mut self, word: Word, floor: u64) {
-        let mut words = self.words.iter_mut();
-        match words.find(|one| one.said.node == word.said.node) {
-            Some(last) if last.said > word.said => {}
-            Some(last) => *last = word,
-            None => self.words.push(word),
+    fn record_report(&mut self, report: Report, floor: u64) {
+        let mut reports = self.reports.iter_mut();
+        match reports.find(|one| one.said.node == report.said.node) {
+            Some(last) if last.said > report.said => {}
+            Some(last) => *last = report,
+            None => self.reports.push(report),
         }
         self.ends = self.held_up().max(floor);
     }
 
     /// Until when the client counts as alive, by what the servers know.
     fn held_up(&self) -> u64 {
-        let ends = self.words.iter().map(|word| word.ends);
+        let ends = self.reports.iter().map(|report| report.ends);
         ends.max().unwrap_or(0)
     }
 }

@@ -172,7 +172,7 @@ impl Ledger {
             grace_ms,
             ends: 0,
             kept: 0,
-            words: Vec::new(),
+            reports: Vec::new(),
             threads,
             taken: Vec::new(),
         };

@@ -144,7 +144,7 @@ impl Ledger {
                     view.is_some_and(|view| view.parts.of(&lock.key).is_some())
                 }),
             };
-            let came_now = newcomer(step, event, who).is_some_and(|priority| {
+            let came_now = new_claim(step, event, who).is_some_and(|priority| {
                 let at = self.now;
                 passed.converts.is_none() && Came { at, priority }.passes(passed.came)
             });
@@ -180,7 +180,7 @@ impl Ledger {
 
 /// The priority of a claim that is served in the entry in which it came, at once or after it was
 /// queued.
-fn newcomer(step: &Step<'_>, event: &Event, who: Option<TicketId>) -> Option<u8> {
+fn new_claim(step: &Step<'_>, event: &Event, who: Option<TicketId>) -> Option<u8> {
     let asked = |event: &Event| match event {
         Event::Answered { command_id, .. } => priority_of(super::command_of(step, *command_id)?),
         _ => None,

@@ -6,7 +6,7 @@ use super::seen::Seen;
 use super::{MS, Model, Nanos, Ticket, Zone, nanos};
 use core::mem::take;
 use tenure_core::ids::{Boot, NodeId, TicketId};
-use tenure_core::limits::{ANSWER_MS, OFFER_MS, PLACE_KEPT};
+use tenure_core::limits::{ANSWER_MS, OFFER_MS, POSITION_KEPT};
 use tenure_core::machine::Limits;
 use tenure_core::machine::answer::{Answer, Event, Refusal};
 use tenure_core::machine::command::{Client, Command, CommandId};
@@ -104,7 +104,7 @@ impl Zone {
         let has_client = callers.returns || !callers.servers.is_empty();
         match ticket.converts {
             _ if self.level < Level::IN_TIME => now + OFFER_MS * MS,
-            Some(_) if has_client => ticket.waits_until.min(now + nanos(PLACE_KEPT)),
+            Some(_) if has_client => ticket.waits_until.min(now + nanos(POSITION_KEPT)),
             None if !callers.returns => now + ANSWER_MS * MS,
             Some(_) | None => now + OFFER_MS * MS,
         }
@@ -151,7 +151,7 @@ impl Zone {
         ticket.callers.are_away = true;
         ticket.until = ticket.waits_until;
         if has_none {
-            ticket.until = ticket.until.min(now + nanos(PLACE_KEPT));
+            ticket.until = ticket.until.min(now + nanos(POSITION_KEPT));
         }
         said.push(Event::PassedOver { ticket: id });
     }

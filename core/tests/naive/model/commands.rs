@@ -274,7 +274,7 @@ impl Zone {
             ttl_ms: *ttl_ms,
             grace_ms: *grace_ms,
             until: now,
-            words: Vec::new(),
+            reports: Vec::new(),
             identifier: identifier.clone(),
             threads: *threads,
             taken: Vec::new(),

@@ -6,7 +6,7 @@ use tenure_core::machine::answer::{Answer, Refusal};
 use tenure_core::machine::command::CommandId;
 
 /// The last report of a server about a session's client.
-pub(super) struct Word {
+pub(super) struct Report {
     command_id: CommandId,
     /// Until when this report keeps the session alive.
     until: Nanos,
@@ -56,40 +56,40 @@ impl Session {
     pub(super) fn live_on(&mut self, command_id: CommandId, now: Nanos, floor: Nanos) {
         // Without a grace only the last report counts, whichever server sent it.
         if self.grace_ms.is_none() {
-            self.words.clear();
+            self.reports.clear();
         }
         let until = now + self.ttl_ms * MS;
-        self.hear(Word { command_id, until }, floor);
+        self.hear(Report { command_id, until }, floor);
     }
 
     /// Records that a server lost the client. A server that did not have the client changes
     /// nothing.
     fn lose(&mut self, command_id: CommandId, now: Nanos, floor: Nanos) {
-        let mut words = self.words.iter();
-        let before = words.find(|word| word.command_id.node == command_id.node);
-        let before = before.map_or(0, |word| word.until);
+        let mut reports = self.reports.iter();
+        let before = reports.find(|report| report.command_id.node == command_id.node);
+        let before = before.map_or(0, |report| report.until);
         if let Some(grace_ms) = self.grace_ms {
             let until = before.min(now + grace_ms * MS);
-            self.hear(Word { command_id, until }, floor);
+            self.hear(Report { command_id, until }, floor);
         }
     }
 
     /// Records a report. The last one of each server counts, even if others come later.
-    fn hear(&mut self, word: Word, floor: Nanos) {
-        let same = |one: &Word| one.command_id.node == word.command_id.node;
+    fn hear(&mut self, report: Report, floor: Nanos) {
+        let same = |one: &Report| one.command_id.node == report.command_id.node;
         if !self
-            .words
+            .reports
             .iter()
-            .any(|one| same(one) && one.command_id > word.command_id)
+            .any(|one| same(one) && one.command_id > report.command_id)
         {
-            self.words.retain(|one| !same(one));
-            self.words.push(word);
+            self.reports.retain(|one| !same(one));
+            self.reports.push(report);
         }
         self.until = self.held_up().max(floor);
     }
 
     fn held_up(&self) -> Nanos {
-        let ends = self.words.iter().map(|word| word.until);
+        let ends = self.reports.iter().map(|report| report.until);
         ends.max().expect("its opening keeps it alive")
     }
 }

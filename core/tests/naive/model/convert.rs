@@ -115,17 +115,17 @@ impl Zone {
     }
 
     /// Conversions that wait already and can't continue before this new one releases its locks.
-    fn blocking_conversions(&self, newcomer: &Ticket) -> Vec<Blocker> {
+    fn blocking_conversions(&self, new_claim: &Ticket) -> Vec<Blocker> {
         let mut all = Vec::new();
-        for part in newcomer.parts.iter() {
+        for part in new_claim.parts.iter() {
             let key = &part.key;
-            let own = self.mode_held(newcomer, key);
+            let own = self.mode_held(new_claim, key);
             let before = self.converts_in(key);
             if let Mode::Permits { capacity, .. } = own {
                 let Some((front, others)) = before.split_first() else {
                     continue;
                 };
-                let kept = others.iter().chain([&newcomer]);
+                let kept = others.iter().chain([&new_claim]);
                 let kept: u64 = kept.map(|one| permits(self.mode_held(one, key))).sum();
                 if wanted(front, key) + kept > u64::from(capacity) {
                     all.push(self.blocker(front, key));

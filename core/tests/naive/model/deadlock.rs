@@ -26,24 +26,24 @@ impl Zone {
     /// If there is too much to search, the service may have stopped early.
     pub(super) fn cycle(
         &self,
-        newcomer: &Ticket,
+        new_claim: &Ticket,
         limits: &Limits,
         told: Option<&Answer>,
     ) -> Option<Answer> {
         let gave_up = Answer::Refused(Refusal::SearchLimit);
-        if told == Some(&gave_up) && self.to_look_at(newcomer) > limits.deadlock_visits {
+        if told == Some(&gave_up) && self.to_look_at(new_claim) > limits.deadlock_visits {
             return Some(gave_up);
         }
-        let mut paths = vec![(newcomer, Vec::new())];
+        let mut paths = vec![(new_claim, Vec::new())];
         let mut at = 0;
         while let Some((ticket, path)) = paths.get(at).cloned() {
             at += 1;
-            for (blocker, next) in self.waits_for(ticket, newcomer) {
+            for (blocker, next) in self.waits_for(ticket, new_claim) {
                 let mut path: Vec<Blocker> = path.clone();
                 path.push(blocker);
                 match next {
                     Next::Own => {
-                        let told = told.filter(|told| self.is_cycle(newcomer, told));
+                        let told = told.filter(|told| self.is_cycle(new_claim, told));
                         let refusal = Answer::Refused(Refusal::Deadlock { by: path });
                         return Some(told.cloned().unwrap_or(refusal));
                     }
@@ -60,8 +60,8 @@ impl Zone {
 
     /// How many holders and queue entries each waiting claim could check, together with the claims
     /// of their sessions.
-    fn to_look_at(&self, newcomer: &Ticket) -> usize {
-        let waiting = || self.tickets.iter().chain([newcomer]);
+    fn to_look_at(&self, new_claim: &Ticket) -> usize {
+        let waiting = || self.tickets.iter().chain([new_claim]);
         let about = |key: &Key| {
             let held = self.kept().map(|grant| &grant.parts);
             let parts = held.chain(waiting().map(|ticket| &ticket.parts));
@@ -74,15 +74,15 @@ impl Zone {
 
     /// Whether each reported claim waits for the next, and the last belongs to the session of the
     /// new claim.
-    fn is_cycle(&self, newcomer: &Ticket, told: &Answer) -> bool {
+    fn is_cycle(&self, new_claim: &Ticket, told: &Answer) -> bool {
         let Answer::Refused(Refusal::Deadlock { by }) = told else {
             return false;
         };
-        let mut here = vec![Next::Claim(newcomer.id)];
+        let mut here = vec![Next::Claim(new_claim.id)];
         for blocker in by {
-            let tickets = self.tickets.iter().chain([newcomer]);
+            let tickets = self.tickets.iter().chain([new_claim]);
             let these = tickets.filter(|one| here.contains(&Next::Claim(one.id)));
-            let next = these.flat_map(|one| self.waits_for(one, newcomer));
+            let next = these.flat_map(|one| self.waits_for(one, new_claim));
             let next = next.filter(|(one, _)| one == blocker);
             here = next.map(|(_, next)| next).collect();
         }
@@ -90,7 +90,7 @@ impl Zone {
     }
 
     /// What a claim waits for after the new claim was queued.
-    fn waits_for(&self, ticket: &Ticket, newcomer: &Ticket) -> Vec<(Blocker, Next)> {
+    fn waits_for(&self, ticket: &Ticket, new_claim: &Ticket) -> Vec<(Blocker, Next)> {
         let mut all = Vec::new();
         // A claim for any lock waits for no particular holder.
         if ticket.any.is_some() {
@@ -105,15 +105,15 @@ impl Zone {
             for grant in holders.filter(|one| Some(one.fence) != ticket.converts) {
                 let keeps_out = |mode| !compatible(mode, part.mode);
                 let held = grant.parts.of(&part.key).map(|held| held.mode);
-                let next = grant.session.and_then(|id| self.claim_of(id, newcomer));
+                let next = grant.session.and_then(|id| self.claim_of(id, new_claim));
                 if let (Some(mode), Some(next)) = (held.filter(|mode| keeps_out(*mode)), next) {
                     all.push((blocker(&grant.holder, grant.fence, mode), next));
                 }
             }
-            let line = self.tickets.iter().chain([newcomer]);
+            let line = self.tickets.iter().chain([new_claim]);
             let before = line.filter(|one| one.turn() < ticket.turn());
             for one in before.filter(|one| !one.offered) {
-                let next = if one.id == newcomer.id {
+                let next = if one.id == new_claim.id {
                     Next::Own
                 } else {
                     Next::Claim(one.id)
@@ -127,11 +127,11 @@ impl Zone {
     }
 
     /// The claim for which a session with locks waits, if it can do nothing else meanwhile.
-    fn claim_of(&self, session: SessionId, newcomer: &Ticket) -> Option<Next> {
+    fn claim_of(&self, session: SessionId, new_claim: &Ticket) -> Option<Next> {
         if !self.has_one_thread(session) {
             return None;
         }
-        if newcomer.session == Some(session) {
+        if new_claim.session == Some(session) {
             return Some(Next::Own);
         }
         let mut all = self.tickets.iter();

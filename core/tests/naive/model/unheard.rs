@@ -3,7 +3,7 @@
 
 use super::{Name, Nanos, Remembered, Ticket, What, Zone, nanos, once};
 use tenure_core::ids::{Fence, SessionId, TicketId};
-use tenure_core::limits::{ANSWERED_MAX, PLACE_KEPT};
+use tenure_core::limits::{ANSWERED_MAX, POSITION_KEPT};
 use tenure_core::machine::answer::{Answer, Refusal};
 use tenure_core::machine::command::{Acquire, Client, Command, CommandId, Life, Operation};
 use tenure_core::machine::level::Level;
@@ -92,7 +92,7 @@ impl Zone {
             self.told.retain(|(of, _)| *of != fence);
             (grant.life, grant.session) = (Life::Session, session);
         } else {
-            grant.until = Some(now + nanos(PLACE_KEPT));
+            grant.until = Some(now + nanos(POSITION_KEPT));
         }
         let grant = grant.clone();
         Answer::Renewed {

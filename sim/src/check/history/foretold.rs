@@ -23,7 +23,7 @@ impl History {
     pub fn on_foretold(
         &mut self,
         (slot, command): (Slot, &Command),
-        forecast: &DryRun,
+        outcome: &DryRun,
         errors: &mut Violations,
         marks: &mut Marks,
     ) {
@@ -34,10 +34,10 @@ impl History {
             return;
         }
         let answer = self.tried(command);
-        let is_so = answer.as_ref().is_some_and(|it| agrees(forecast, it));
+        let is_so = answer.as_ref().is_some_and(|it| agrees(outcome, it));
         marks.hit(Mark::ForetoldAndTried);
         errors.check(is_so, "what is foretold is what would happen", || {
-            format!("{command:?} at {slot}: {forecast:?}, and then {answer:?}")
+            format!("{command:?} at {slot}: {outcome:?}, and then {answer:?}")
         });
     }
 
@@ -66,12 +66,12 @@ impl History {
     }
 }
 
-fn agrees(forecast: &DryRun, answer: &Answer) -> bool {
+fn agrees(outcome: &DryRun, answer: &Answer) -> bool {
     let is_refused = |why: &Refusal| match answer {
         Answer::Refused(said) => std::mem::discriminant(why) == std::mem::discriminant(said),
         _ => false,
     };
-    match (forecast, answer) {
+    match (outcome, answer) {
         // A dry run ignores whether there is room to remember the answer.
         (
             _,

@@ -8,21 +8,21 @@ use tenure_core::query::{EventId, EventPage, EventQuery, Transition, event_page}
 
 impl History {
     /// A client got a page of the history of some locks.
-    pub fn on_past(&self, asked: &EventQuery, past: &EventPage, errors: &mut Violations) {
+    pub fn on_past(&self, asked: &EventQuery, page: &EventPage, errors: &mut Violations) {
         let asked_after = asked.after.unwrap_or_default();
-        let first = past.transitions.first().map(|first| first.moment);
+        let first = page.transitions.first().map(|first| first.moment);
         let after = match first {
             // The server may have forgotten earlier events. It says so.
-            Some(first) if past.is_cut => EventId {
+            Some(first) if page.is_cut => EventId {
                 number: first.number - 1,
                 ..first
             },
             _ => asked_after,
         };
         errors.check(
-            past.upto >= asked_after,
+            page.upto >= asked_after,
             "a watcher never goes back",
-            || format!("after {asked_after}, upto {}", past.upto),
+            || format!("after {asked_after}, upto {}", page.upto),
         );
         let truth = event_page(
             &self.machine,
@@ -30,19 +30,19 @@ impl History {
             &EventQuery {
                 of: asked.of.clone(),
                 after: Some(after),
-                limit: past.transitions.len() + 1,
+                limit: page.transitions.len() + 1,
             },
             &Reach::ALL,
         );
-        if truth.is_cut || past.is_cut && first.is_none() {
+        if truth.is_cut || page.is_cut && first.is_none() {
             return;
         }
         let truth = truth.transitions.into_iter();
-        let truth: Vec<Transition> = truth.filter(|one| one.moment <= past.upto).collect();
+        let truth: Vec<Transition> = truth.filter(|one| one.moment <= page.upto).collect();
         errors.check(
-            truth == past.transitions,
+            truth == page.transitions,
             "what is told of the past is all that happened",
-            || format!("{asked:?}: told {past:?}, the log says {truth:?}"),
+            || format!("{asked:?}: told {page:?}, the log says {truth:?}"),
         );
     }
 }

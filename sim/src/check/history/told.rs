@@ -12,7 +12,7 @@ use tenure_core::time::ClusterTime;
 impl History {
     /// Checks that the configuration of a server is one that the log produced.
     pub fn on_mark(&self, index: usize, mark: config::ConfigVersion, errors: &mut Violations) {
-        let standing = self.machine.shared().judge(mark);
+        let standing = self.machine.shared().relation_of(mark);
         let is_known = matches!(standing, ConfigRelation::Same | ConfigRelation::Behind);
         errors.check(
             is_known,

@@ -18,7 +18,7 @@ fn disk((id, status): (u64, &ReportedStatus)) -> Option<Check> {
             .cause("it refuses new locks and sessions; renewals and releases go on")
             .fix("free space on its volume, but remove nothing in its data directory; no restart is needed")
     } else if status.disk.free_bytes < FREE_BYTES_MIN {
-        Check::odd("disks", what(&format!("nearly full: {free_mb} MiB free")))
+        Check::warning("disks", what(&format!("nearly full: {free_mb} MiB free")))
             .cause("the log and two snapshots may need more")
             .fix("free space on its volume, but remove nothing in its data directory")
     } else if sync_ms > SYNC_MS_MAX {

@@ -37,7 +37,7 @@ pub(super) fn judge(servers: &ClusterState) -> Vec<Check> {
     let what = "the token key is being rotated: all servers accept the new key";
     let why = "the old key signs, and still gives full access";
     let fix = "tenure token-key --swap FILE, and copy the file to every server";
-    vec![Check::odd(GROUP, what).cause(why).fix(fix)]
+    vec![Check::warning(GROUP, what).cause(why).fix(fix)]
 }
 
 /// The IDs that servers report after each step of the rotation of this server, from the old key
@@ -76,7 +76,7 @@ fn signs(older: Option<Vec<u64>>) -> Check {
         }
     };
     let what = "the token key is being rotated: all servers sign with the new key";
-    Check::odd(GROUP, what).cause(why).fix(act)
+    Check::warning(GROUP, what).cause(why).fix(act)
 }
 
 /// Finds the servers whose token key differs from that of most others.

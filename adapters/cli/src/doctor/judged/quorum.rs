@@ -23,9 +23,9 @@ pub(super) fn judge(found: &ClusterFindings) -> Vec<Check> {
 fn leader(found: &ClusterFindings) -> Check {
     let servers = &found.servers;
     let said = alike(servers, |status| status.leader);
-    let newcomers: Vec<String> = found.newcomers().map(|id| id.to_string()).collect();
+    let joining: Vec<String> = found.joining().map(|id| id.to_string()).collect();
     let lost = said.get(&None).into_iter().flatten();
-    let lost = joined(lost.filter(|id| !newcomers.contains(id)), ", ");
+    let lost = joined(lost.filter(|id| !joining.contains(id)), ", ");
     match servers.leader() {
         Some(leader) if lost.is_empty() => {
             Check::good(GROUP, format!("server {leader} leads, and all servers follow it"))
@@ -69,7 +69,7 @@ fn majority(found: &ClusterFindings) -> Check {
     if up == all {
         return Check::good(GROUP, what);
     }
-    Check::odd(GROUP, what)
+    Check::warning(GROUP, what)
         .cause("some voters do not answer")
         .fix("start the servers that are down before another one fails")
 }
@@ -80,7 +80,7 @@ fn elections(servers: &ClusterState) -> Option<Check> {
     if won <= ELECTIONS_MAX || longest / won > ELECTION_EVERY_MS {
         return None;
     }
-    Some(Check::odd(GROUP, format!("{won} elections in {}", time(longest)))
+    Some(Check::warning(GROUP, format!("{won} elections in {}", time(longest)))
         .cause("the cluster often loses its leader: a disk or the network is slow, or a machine is paused")
         .fix("check the sync times below, and the logs of the former leaders; after planned restarts there is nothing to do"))
 }
@@ -90,7 +90,7 @@ fn behind(servers: &ClusterState) -> Vec<Check> {
     let lags = |(id, status): (u64, &ReportedStatus)| {
         let lag = newest.saturating_sub(status.applied);
         (lag > BEHIND_MAX).then(|| {
-            Check::odd("log", format!("server {id} is {lag} entries behind"))
+            Check::warning("log", format!("server {id} is {lag} entries behind"))
                 .cause("it is catching up, or is too slow to keep up")
                 .fix("run this again: if the number grows, check the disk and the CPU load of that machine")
         })

@@ -16,7 +16,7 @@ pub(super) fn judge(found: &ClusterFindings) -> Vec<Check> {
     checks.extend(keys::judge(servers));
     let drains = found.config.members.iter().filter(|member| member.drains);
     checks.extend(drains.map(|member| drained(member.id)));
-    checks.extend(found.newcomers().map(newcomer));
+    checks.extend(found.joining().map(joining));
     for server in &servers.servers {
         if let Some(status) = &server.status {
             checks.extend(problems(found, server, status));
@@ -58,21 +58,21 @@ fn versions(servers: &ClusterState) -> Option<Check> {
     Some(match said.len() {
         0 => return None,
         1 => Check::good(GROUP, format!("one version: {}", said.keys().next()?)),
-        _ => Check::odd(GROUP, "the servers run different versions")
+        _ => Check::warning(GROUP, "the servers run different versions")
             .cause(values_by_server(&said, Clone::clone))
             .fix("finish the upgrade, one server after the other"),
     })
 }
 
 fn drained(id: u64) -> Check {
-    Check::odd(GROUP, format!("server {id} is draining"))
+    Check::warning(GROUP, format!("server {id} is draining"))
         .cause("an operator ran `tenure member drain`: it serves no clients, and does not lead")
         .fix(format!("after the maintenance: tenure member undrain {id}"))
 }
 
-fn newcomer(id: u64) -> Check {
+fn joining(id: u64) -> Check {
     let what = format!("server {id} waits for an operator's approval");
-    Check::odd(GROUP, what)
+    Check::warning(GROUP, what)
         .cause("its invitation requires it (approve=true); until then the other servers do not connect to it")
         .fix(format!("tenure member approve {id}; if you do not know this server, tenure member remove {id}"))
 }
@@ -105,14 +105,14 @@ fn problems(
         let what = format!("server {id} accepts only {max} connections of each kind");
         let why = "its limit for open files is low";
         let fix = "raise the limit (systemd: LimitNOFILE=65536, shell: `ulimit -Hn`), and restart the server";
-        checks.push(Check::odd(GROUP, what).cause(why).fix(fix));
+        checks.push(Check::warning(GROUP, what).cause(why).fix(fix));
     }
     if let Some(remaining_ms) = status.certificate_remaining_ms {
         let days = remaining_ms / (24 * 3_600_000);
         let what = format!("the certificate of server {id} ends in {days} days");
         let why = "browsers and other clients that check it will refuse the server";
         let fix = "renew tls.crt and tls.key in the folder that `tls` names in the server's configuration";
-        checks.push(Check::odd(GROUP, what).cause(why).fix(fix));
+        checks.push(Check::warning(GROUP, what).cause(why).fix(fix));
     }
     checks
 }
@@ -120,7 +120,7 @@ fn problems(
 fn faults(id: u64, status: &ReportedStatus) -> Vec<Check> {
     let fault = |count: u64, what: &str, cause: &str, fix: &str| {
         let what = format!("server {id} {what}, {count} times since its start");
-        (count > 0).then(|| Check::odd(GROUP, what).cause(cause).fix(fix))
+        (count > 0).then(|| Check::warning(GROUP, what).cause(cause).fix(fix))
     };
     let all = [
         fault(
@@ -147,7 +147,7 @@ fn faults(id: u64, status: &ReportedStatus) -> Vec<Check> {
 
 impl ClusterFindings {
     /// Servers that have joined and wait for approval.
-    pub(super) fn newcomers(&self) -> impl Iterator<Item = u64> {
+    pub(super) fn joining(&self) -> impl Iterator<Item = u64> {
         let members = self.config.members.iter();
         members.filter_map(|member| member.next["ask"].is_string().then_some(member.id))
     }

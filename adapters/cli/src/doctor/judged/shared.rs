@@ -39,7 +39,7 @@ fn configuration(servers: &ClusterState) -> Check {
             .fix("a data directory was copied or restored: remove the server that differs from the others, and its data \
                   (docs/OPERATING.md, Backups)")
     } else {
-        Check::odd(GROUP, "some servers have an older configuration")
+        Check::warning(GROUP, "some servers have an older configuration")
             .cause(all)
             .fix("run this again in a few seconds; if it persists, check the network of the servers that stay behind")
     }
@@ -67,7 +67,7 @@ fn moved((id, configured, own): &(u64, String, String)) -> Check {
     let what = format!(
         "server {id} listens for other servers at {own}, but is configured as {configured}"
     );
-    Check::odd(GROUP, what)
+    Check::warning(GROUP, what)
         .cause("it has moved, or its address is wrong: unless that address is forwarded, a server that starts does not find it")
         .fix(format!("tenure member set {id} peer={own}"))
 }
@@ -105,7 +105,7 @@ fn quota(name: &str, kind: &str, used: u64, max: Option<u64>) -> Option<Check> {
     let (state, left) = match used {
         used if used >= max => (Severity::Wrong, "is used up"),
         used if used.saturating_mul(100) >= max.saturating_mul(QUOTA_PERCENT) => {
-            (Severity::Odd, "is nearly used up")
+            (Severity::Warning, "is nearly used up")
         }
         _ => return None,
     };
@@ -128,10 +128,10 @@ fn stuck(lock: &ReportedLock) -> Option<Check> {
     let is_endless = holder.remaining_ms.is_none() && holder.session.is_none();
     let is_stuck = is_endless && lock.waiting > 0 && holder.held_ms > STUCK_MS;
     let (name, waiting, fence) = (&lock.lock, lock.waiting, holder.fence);
-    let (who, since) = (&holder.holder, time(holder.held_ms));
+    let (holder_name, since) = (&holder.holder, time(holder.held_ms));
     is_stuck.then(|| {
-        let what = format!("{waiting} clients wait for {name}, which {who} has held for {since}");
-        Check::odd("locks", what)
+        let what = format!("{waiting} clients wait for {name}, which {holder_name} has held for {since}");
+        Check::warning("locks", what)
             .cause("it has no ttl: if its holder is dead, the lock never ends")
             .fix(format!("check whether the holder still runs; if not: tenure force-unlock {name} --fence {fence} --reason …"))
     })
@@ -148,7 +148,7 @@ fn api_keys(users: &[ReportedUser]) -> Vec<Check> {
             let user = quoted(user);
             let why = "then the servers refuse the clients that use it";
             let fix = format!("tenure user key {user}, and give the new key to those clients");
-            checks.push(Check::odd("users", what).cause(why).fix(fix));
+            checks.push(Check::warning("users", what).cause(why).fix(fix));
         }
     }
     let mut keys = users.iter().flat_map(|user| &user.api_keys);
@@ -191,5 +191,5 @@ pub(super) fn clocks(found: &ClusterFindings) -> Option<Check> {
     };
     let why = "no lock ends early because of this, but the times in their logs can't be compared";
     let fix = "check chrony or ntpd on that machine: `chronyc tracking`, `timedatectl`";
-    Some(Check::odd("clocks", what).cause(why).fix(fix))
+    Some(Check::warning("clocks", what).cause(why).fix(fix))
 }

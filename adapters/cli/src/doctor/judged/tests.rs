@@ -87,7 +87,7 @@ fn down(error: &str) -> Value {
 
 #[rustfmt::skip]
 fn faults() -> Vec<Fault> {
-    use Severity::{Odd, Wrong};
+    use Severity::{Warning, Wrong};
     let full = "/config/zones/0/used";
     let used = |locks: u64| json!({ "locks": locks, "tickets": 0, "sessions": 0 });
     let asks = json!({ "id": 3, "peer": "h3:7602", "next": { "ask": "voter" } });
@@ -98,36 +98,36 @@ fn faults() -> Vec<Fault> {
         ("/servers/1", down("the answer is no HTTP with JSON in it"), Wrong, "server 2 does not answer", "another program", "member set 2 http="),
         ("/servers/1", down("503 it waits for server 3"), Wrong, "server 2 does not answer", "it waits for server 3", "log"),
         ("/servers/2/status/id", json!(1), Wrong, "server 1 answers at the address of server 3", "h3:7600", "member set 3 http="),
-        ("/servers/2/status/version", json!("0.2.0"), Odd, "the servers run different versions", "0.2.0: server 3", "finish the upgrade"),
+        ("/servers/2/status/version", json!("0.2.0"), Warning, "the servers run different versions", "0.2.0: server 3", "finish the upgrade"),
         ("/servers/2/status/token_key", json!("0ther"), Wrong, "server 3 has another token key", "refuses the tokens", "copy the token_key"),
-        ("/config/members/1/drains", json!(true), Odd, "server 2 is draining", "operator", "member undrain 2"),
-        ("/config/members/2", asks, Odd, "server 3 waits for an operator's approval", "invitation", "member approve 3"),
+        ("/config/members/1/drains", json!(true), Warning, "server 2 is draining", "operator", "member undrain 2"),
+        ("/config/members/2", asks, Warning, "server 3 waits for an operator's approval", "invitation", "member approve 3"),
         ("/servers/1/status/refuses", json!("it is about to stop"), Wrong, "server 2 grants no new locks", "about to stop", "log"),
-        ("/servers/1/status/connections_max", json!(300), Odd, "server 2 accepts only 300 connections", "open files", "LimitNOFILE"),
-        ("/servers/1/status/certificate_remaining_ms", json!(950_400_000), Odd, "the certificate of server 2 ends in 11 days", "refuse", "renew tls.crt"),
-        ("/servers/1/status/faults", json!({ "clock": 2 }), Odd, "server 2 found a wrong clock, 2 times", "leases", "clock"),
-        ("/servers/1/status/faults", json!({ "lost_data": 1 }), Odd, "server 2 found that another server lost data", "older state", "member replace"),
-        ("/servers/1/status/faults", json!({ "snapshot": 1 }), Odd, "server 2 failed to store a snapshot", "disk", "log"),
+        ("/servers/1/status/connections_max", json!(300), Warning, "server 2 accepts only 300 connections", "open files", "LimitNOFILE"),
+        ("/servers/1/status/certificate_remaining_ms", json!(950_400_000), Warning, "the certificate of server 2 ends in 11 days", "refuse", "renew tls.crt"),
+        ("/servers/1/status/faults", json!({ "clock": 2 }), Warning, "server 2 found a wrong clock, 2 times", "leases", "clock"),
+        ("/servers/1/status/faults", json!({ "lost_data": 1 }), Warning, "server 2 found that another server lost data", "older state", "member replace"),
+        ("/servers/1/status/faults", json!({ "snapshot": 1 }), Warning, "server 2 failed to store a snapshot", "disk", "log"),
         ("/servers/2/status/leader", Value::Null, Wrong, "server 3 knows no leader, but server 1 leads", "majority", "network"),
         ("/servers/2/status/leader", json!(3), Wrong, "the servers report different leaders", "election", "network"),
         ("/config/members_min", json!(4), Wrong, "3 servers answer, and new locks need 4", "members_min", "members_min=0"),
-        ("/servers/0/status/elections_won", json!(90), Odd, "92 elections in 2 h", "loses its leader", "sync times"),
-        ("/servers/0/status/decided", json!(20_500), Odd, "server 1 is 20000 entries behind", "catching up", "disk"),
+        ("/servers/0/status/elections_won", json!(90), Warning, "92 elections in 2 h", "loses its leader", "sync times"),
+        ("/servers/0/status/decided", json!(20_500), Warning, "server 1 is 20000 entries behind", "catching up", "disk"),
         ("/servers/1/status/hash", json!("dcba"), Wrong, "the servers have different histories of one cluster", "dcba: server 2", "copied or restored"),
-        ("/servers/1/status/change", json!(6), Odd, "some servers have an older configuration", "change 6", "run this again"),
+        ("/servers/1/status/change", json!(6), Warning, "some servers have an older configuration", "change 6", "run this again"),
         ("/config/members/1/peer", json!("h2 :7602"), Wrong, "the peer address of server 2 is invalid", "host names can't have", "member set 2 peer="),
-        ("/moved", json!([[2, "h9:7602", "h2:7602"]]), Odd, "server 2 listens for other servers at h2:7602", "moved", "member set 2 peer=h2:7602"),
+        ("/moved", json!([[2, "h9:7602", "h2:7602"]]), Warning, "server 2 listens for other servers at h2:7602", "moved", "member set 2 peer=h2:7602"),
         ("/config/zones/0/state", json!("frozen"), Wrong, "zone default grants no new locks: it is frozen", "operator", "zone default state=open"),
         ("/config/zones/0/state", json!("draining"), Wrong, "zone default grants no new locks: it is draining", "waiting clients", "state=open"),
         (full, used(1_000), Wrong, "the quota of zone default is used up: 1000 of 1000 locks", "refused", "zone default locks=N"),
-        (full, used(900), Odd, "the quota of zone default is nearly used up: 900 of 1000 locks", "refused", "ls --zone default"),
-        ("/locks/0/holders/0", holder(7_200_000, None), Odd, "2 clients wait for a, which cron has held for 2 h", "no ttl", "force-unlock a --fence 17"),
-        ("/users/0/api_keys/0", json!({ "remaining_ms": 950_400_000, "ends_soon": true }), Odd, "an API key of ci ends in 11 days", "servers refuse", "tenure user key 'ci'"),
-        ("/servers/1/status/clock_ms", json!(1_000_003_021_u64), Odd, "server 2 is 3 s ahead of the others", "logs", "chrony"),
-        ("/servers/1/status/clock_ms", json!(999_997_000), Odd, "server 2 is 2 s behind the others", "logs", "chrony"),
+        (full, used(900), Warning, "the quota of zone default is nearly used up: 900 of 1000 locks", "refused", "ls --zone default"),
+        ("/locks/0/holders/0", holder(7_200_000, None), Warning, "2 clients wait for a, which cron has held for 2 h", "no ttl", "force-unlock a --fence 17"),
+        ("/users/0/api_keys/0", json!({ "remaining_ms": 950_400_000, "ends_soon": true }), Warning, "an API key of ci ends in 11 days", "servers refuse", "tenure user key 'ci'"),
+        ("/servers/1/status/clock_ms", json!(1_000_003_021_u64), Warning, "server 2 is 3 s ahead of the others", "logs", "chrony"),
+        ("/servers/1/status/clock_ms", json!(999_997_000), Warning, "server 2 is 2 s behind the others", "logs", "chrony"),
         ("/servers/1/status/disk/full", json!(true), Wrong, "the disk of server 2 is full", "refuses new locks", "free space"),
-        ("/servers/1/status/disk/free_bytes", json!(5 << 20), Odd, "the disk of server 2 is nearly full: 5 MiB free", "snapshots", "free space"),
-        ("/servers/1/status/recent_sync_ms", json!(150.0), Odd, "the disk of server 2 is slow: a sync takes 150.0 ms", "majority", "iostat"),
+        ("/servers/1/status/disk/free_bytes", json!(5 << 20), Warning, "the disk of server 2 is nearly full: 5 MiB free", "snapshots", "free space"),
+        ("/servers/1/status/recent_sync_ms", json!(150.0), Warning, "the disk of server 2 is slow: a sync takes 150.0 ms", "majority", "iostat"),
     ]
 }
 
@@ -208,7 +208,7 @@ fn it_is_said_how_many_may_still_fail() {
     };
     let one = without(1);
     let spare = "2 of 3 voters answer, and no more may fail".to_owned();
-    assert!(one.contains(&(Severity::Odd, spare)), "{one:?}");
+    assert!(one.contains(&(Severity::Warning, spare)), "{one:?}");
     let two = without(2);
     let lost = "1 of 3 voters answer, and 2 are needed".to_owned();
     assert!(two.contains(&(Severity::Wrong, lost)), "{two:?}");

@@ -74,7 +74,7 @@ fn fleeting(name: &str, there: &Path) -> Option<Check> {
         0xfe53_4d42 => "on another machine (SMB): its syncs may not reach a disk",
         _ => return None,
     };
-    let check = Check::odd("data", format!("{name} is {where_it_is}"))
+    let check = Check::warning("data", format!("{name} is {where_it_is}"))
         .cause("a server that lost its data must not start again with an empty directory")
         .fix("set `data` to a directory on a disk of this machine");
     Some(check)
@@ -86,7 +86,7 @@ fn room(name: &str, there: &Path) -> Option<Check> {
     if free >= FREE_BYTES_MIN {
         return Some(Check::good("data", format!("{} GiB free", free >> 30)));
     }
-    let check = Check::odd("data", format!("{name}: only {} MiB free", free >> 20))
+    let check = Check::warning("data", format!("{name}: only {} MiB free", free >> 20))
         .cause("the log and two snapshots may need more")
         .fix("free space, or set another `data`");
     Some(check)

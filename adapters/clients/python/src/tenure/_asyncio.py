@@ -5,7 +5,7 @@ from functools import cached_property
 from typing import Generic, Self, TypeVar
 
 from . import _requests
-from ._claims import Claims, Wish, finish, leave
+from ._claims import Claims, ClaimSpec, finish, leave
 from ._errors import LockLost
 from ._http import Pool
 from ._lease import Held, HeldItem
@@ -86,13 +86,13 @@ class _Block:
 class AsyncClaim(Generic[Granted]):
     """A claim for `async with`: a loss cancels the body, and the block raises `LockLost`."""
 
-    def __init__(self, wish: Wish, kind: type[Granted]) -> None:
-        self._wish, self._kind = wish, kind
+    def __init__(self, spec: ClaimSpec, kind: type[Granted]) -> None:
+        self._spec, self._kind = spec, kind
         self._blocks: dict[object, list[_Block]] = {}
 
     async def acquire(self) -> Granted:
         """Waits for the grant, which the caller must release. A loss cancels nothing."""
-        return self._kind(await self._wish.obtain())
+        return self._kind(await self._spec.obtain())
 
     async def __aenter__(self) -> Granted:
         lock = await self.acquire()
@@ -144,11 +144,11 @@ class AsyncClient(
     def _pool(self) -> Pool:
         return self._own_pool
 
-    def _for_lock(self, wish: Wish) -> AsyncClaim[AsyncLock]:
-        return AsyncClaim(wish, AsyncLock)
+    def _for_lock(self, spec: ClaimSpec) -> AsyncClaim[AsyncLock]:
+        return AsyncClaim(spec, AsyncLock)
 
-    def _for_item(self, wish: Wish) -> AsyncClaim[AsyncItem]:
-        return AsyncClaim(wish, AsyncItem)
+    def _for_item(self, spec: ClaimSpec) -> AsyncClaim[AsyncItem]:
+        return AsyncClaim(spec, AsyncItem)
 
-    def _for_lead(self, wish: Wish) -> AsyncClaim[AsyncLeadership]:
-        return AsyncClaim(wish, AsyncLeadership)
+    def _for_lead(self, spec: ClaimSpec) -> AsyncClaim[AsyncLeadership]:
+        return AsyncClaim(spec, AsyncLeadership)

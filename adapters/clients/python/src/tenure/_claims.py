@@ -31,7 +31,7 @@ ForLead = TypeVar("ForLead")
 
 
 @dataclass(frozen=True)
-class Wish:
+class ClaimSpec:
     """A claim that is not sent yet."""
 
     servers: Servers
@@ -192,7 +192,7 @@ class Claims(ABC, Generic[ForLock, ForItem, ForLead]):
             "capacity": capacity,
             "limits": limits,
         }
-        return self._for_lock(self._wish(self._servers.lock_path(name), fields, ttl, wait, renew))
+        return self._for_lock(self._spec(self._servers.lock_path(name), fields, ttl, wait, renew))
 
     def limits(
         self,
@@ -205,7 +205,7 @@ class Claims(ABC, Generic[ForLock, ForItem, ForLead]):
     ) -> ForLock:
         """A claim for permits of all limits that apply to `pairs`, such as `repo="web"`."""
         fields = {"limits": pairs, "permits": permits}
-        return self._for_lock(self._wish(f"{self._servers.root}/locks", fields, ttl, wait, renew))
+        return self._for_lock(self._spec(f"{self._servers.root}/locks", fields, ttl, wait, renew))
 
     def take(
         self,
@@ -222,36 +222,36 @@ class Claims(ABC, Generic[ForLock, ForItem, ForLead]):
         """
         path = f"{self._servers.root}/queues/{segment(queue)}:take"
         return self._for_item(
-            self._wish(path, {"selector": selector, "order": order}, ttl, wait, True)
+            self._spec(path, {"selector": selector, "order": order}, ttl, wait, True)
         )
 
     def campaign(
         self, name: str, value: str, *, ttl: Duration = "30s", wait: Duration | None = None
     ) -> ForLead:
         """A claim to lead the election `name`. The winner publishes `value`."""
-        wish = self._wish(self._servers.lock_path(name), {}, ttl, wait, True)
-        return self._for_lead(replace(wish, value=value))
+        spec = self._spec(self._servers.lock_path(name), {}, ttl, wait, True)
+        return self._for_lead(replace(spec, value=value))
 
-    def _wish(
+    def _spec(
         self,
         path: str,
         fields: Mapping[str, object],
         ttl: Duration,
         wait: Duration | None,
         renew: bool,
-    ) -> Wish:
+    ) -> ClaimSpec:
         fields = {**fields, "ttl": millis(seconds("ttl", ttl)), "holder": self._holder}
         longest = math.inf if wait is None else seconds("wait", wait)
-        return Wish(self._servers, path, fields, longest, renew)
+        return ClaimSpec(self._servers, path, fields, longest, renew)
 
     @abstractmethod
     def _pool(self) -> Pool: ...
 
     @abstractmethod
-    def _for_lock(self, wish: Wish) -> ForLock: ...
+    def _for_lock(self, spec: ClaimSpec) -> ForLock: ...
 
     @abstractmethod
-    def _for_item(self, wish: Wish) -> ForItem: ...
+    def _for_item(self, spec: ClaimSpec) -> ForItem: ...
 
     @abstractmethod
-    def _for_lead(self, wish: Wish) -> ForLead: ...
+    def _for_lead(self, spec: ClaimSpec) -> ForLead: ...

@@ -9,7 +9,7 @@ from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
 
 from . import _requests
 from ._asyncio import innermost
-from ._claims import Claims, Wish, finish, leave
+from ._claims import Claims, ClaimSpec, finish, leave
 from ._errors import NotAcquired
 from ._http import Pool
 from ._lease import LOOK_EVERY, Held, HeldItem, Lease
@@ -81,8 +81,8 @@ Granted = TypeVar("Granted", bound=Lock)
 class Claim(Generic[Granted]):
     """A claim for `with`. If the lock is lost, the end of the block raises `LockLost`."""
 
-    def __init__(self, wish: Wish, kind: type[Granted]) -> None:
-        self._wish, self._kind = wish, kind
+    def __init__(self, spec: ClaimSpec, kind: type[Granted]) -> None:
+        self._spec, self._kind = spec, kind
         self._mutex = threading.Lock()
         self._blocks: dict[object, list[Granted]] = {}
         self._calls: set[Call[Lease]] = set()
@@ -95,7 +95,7 @@ class Claim(Generic[Granted]):
         with self._mutex:
             if self._is_cancelled:
                 raise cancelled
-            call = Call(loop, self._wish.obtain())
+            call = Call(loop, self._spec.obtain())
             self._calls.add(call)
         try:
             return self._kind(call.result(undo=Lease.end), loop)
@@ -158,11 +158,11 @@ class Client(Claims[Claim[Lock], Claim[Item], Claim[Leadership]]):
     def _pool(self) -> Pool:
         return Loop.current().pool
 
-    def _for_lock(self, wish: Wish) -> Claim[Lock]:
-        return Claim(wish, Lock)
+    def _for_lock(self, spec: ClaimSpec) -> Claim[Lock]:
+        return Claim(spec, Lock)
 
-    def _for_item(self, wish: Wish) -> Claim[Item]:
-        return Claim(wish, Item)
+    def _for_item(self, spec: ClaimSpec) -> Claim[Item]:
+        return Claim(spec, Item)
 
-    def _for_lead(self, wish: Wish) -> Claim[Leadership]:
-        return Claim(wish, Leadership)
+    def _for_lead(self, spec: ClaimSpec) -> Claim[Leadership]:
+        return Claim(spec, Leadership)

@@ -4,7 +4,7 @@ use super::{authority, listen_with, meet};
 use crate::block_on;
 use crate::clock;
 use crate::net::{Dialer, OnLoopback};
-use crate::tls::caller::Judge;
+use crate::tls::caller::CertificateChecker;
 use crate::tls::{Connector, Given, GivenError, PeerIdentity, Port, User};
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, DnType,
@@ -150,11 +150,11 @@ fn what_a_certificate_is_worth_changes_while_its_connection_lasts() {
     let handshake =
         Duration::from_secs(date_time_ymd(2019, 12, 31).unix_timestamp().unsigned_abs());
     let chain = [web.certificate.der().clone()];
-    let judge = Judge {
+    let checker = CertificateChecker {
         authorities: authority(1),
         given: given.clone(),
     };
-    let caller = PeerIdentity::of(Some(&chain), handshake, &judge);
+    let caller = PeerIdentity::of(Some(&chain), handshake, &checker);
     assert_eq!(caller.user(), User::Certified("cert:web"));
     believe("");
     assert_eq!(caller.user(), User::Certified("cert:web"));

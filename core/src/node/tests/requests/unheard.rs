@@ -1,7 +1,7 @@
 //! Grants without a timeout whose clients disconnected before they got the answer.
 
 use super::*;
-use crate::limits::PLACE_KEPT;
+use crate::limits::POSITION_KEPT;
 use crate::node::input::Admin;
 use crate::query::SessionContents;
 
@@ -50,7 +50,7 @@ fn a_static_lock_of_a_client_with_a_key_that_vanished_is_free_after_a_while() {
     for name in ["a", "b"] {
         assert!(is_held(&mut world, name), "{name}");
     }
-    world.run(PLACE_KEPT);
+    world.run(POSITION_KEPT);
     for name in ["a", "b"] {
         assert!(!is_held(&mut world, name), "{name}");
     }
@@ -69,22 +69,22 @@ fn a_static_lock_that_was_asked_for_twice_in_vain_is_free_after_a_while() {
         world.cut.clear();
         world.run(MS * 3_000);
         assert!(is_held(&mut world, "a"), "{second}");
-        world.run(PLACE_KEPT);
+        world.run(POSITION_KEPT);
         assert!(!is_held(&mut world, "a"), "{second}");
     }
 }
 
 /// What a client finds in its session when it comes back.
-fn belongings(world: &mut World, session: SessionId) -> SessionContents {
+fn contents(world: &mut World, session: SessionId) -> SessionContents {
     let after = Fence::default();
     let ask = Ask::Read(Query::SessionContents { session, after });
     let tag = world.ask(1, Client::None, ask);
     world.run(MS * 300);
     match world.reply(tag) {
         Some(Reply::SessionContents {
-            belongings: Ok(belongings),
+            contents: Ok(contents),
             ..
-        }) => belongings.clone(),
+        }) => contents.clone(),
         other => panic!("no session: {other:?}"),
     }
 }
@@ -97,7 +97,7 @@ fn static_locks_of_a_session_whose_client_vanished_live_with_the_session() {
     // Server 3 learns of the grant after the client has disconnected.
     let clients = [1, 2].map(|seq| numbered(session, seq));
     vanish(&mut world, clients, (1, 3));
-    let has = belongings(&mut world, session).grants;
+    let has = contents(&mut world, session).grants;
     assert_eq!(has.len(), 2, "{has:?}");
     world.run(MS * 50_000);
     for name in ["a", "b"] {
@@ -129,7 +129,7 @@ fn a_static_lock_that_a_client_does_not_wait_for_any_more_lives_with_its_session
         let proof = proof(&grant(&world, held));
         world.ask(2, Client::None, Ask::release(proof));
         world.run(MS * 50);
-        assert_eq!(belongings(&mut world, session).grants.len(), 1);
+        assert_eq!(contents(&mut world, session).grants.len(), 1);
         world.run(MS * 19_000);
         assert!(!is_held(&mut world, "a"), "{restarts}");
     }
@@ -191,7 +191,7 @@ fn a_late_copy_of_a_session_s_request_takes_nothing_from_its_client() {
     world.ask(1, Client::None, Ask::release(proof));
     world.run(MS * 2_000);
     assert_eq!(grant(&world, again).0.life, Life::Static);
-    assert!(belongings(&mut world, session).grants.is_empty());
+    assert!(contents(&mut world, session).grants.is_empty());
 }
 
 #[test]
@@ -213,7 +213,7 @@ fn a_lost_answer_ends_no_lock_that_a_second_connection_got() {
         world.ask(3, Client::None, Ask::Admin(Admin::Unheard(lost)));
         world.principal = Principal::Local;
     }
-    world.run(PLACE_KEPT + MS * 1_000);
+    world.run(POSITION_KEPT + MS * 1_000);
     assert!(is_held(&mut world, "a"));
 }
 
@@ -254,7 +254,7 @@ fn a_copy_after_its_time_does_not_keep_a_static_lock() {
     world.ask(1, Client::None, acquire("other", 0)); // agreed time reaches server 3
     world.run(MS * 2_000);
     world.net.extend(late);
-    world.run(PLACE_KEPT * 2);
+    world.run(POSITION_KEPT * 2);
     assert!(!is_held(&mut world, "a"));
 }
 
@@ -272,6 +272,6 @@ fn an_overtaken_copy_is_not_cancelled_with_the_later_one() {
     world.run(MS * 50);
     assert_eq!(world.reply(stays), Some(&Reply::Failed(Failure::Unknown)));
     let again = world.ask(3, key(1), acquire("a", 600_000));
-    world.run(PLACE_KEPT + MS * 2_000);
+    world.run(POSITION_KEPT + MS * 2_000);
     assert!(matches!(world.answer(again), Answer::Queued { .. }));
 }

@@ -143,7 +143,7 @@ fn a_claim_that_is_explained_is_as_unknown_as_one_that_never_was() {
         let ask = Box::new(Ask::Cancel { ticket });
         let is_stale = true;
         match ask_as(&mut world, "lock", Ask::Explain { ask, is_stale }) {
-            Reply::DryRun { forecast, .. } => forecast,
+            Reply::DryRun { outcome, .. } => outcome,
             other => panic!("{other:?}"),
         }
     };

@@ -42,9 +42,9 @@ fn a_leader_that_failed_is_avoided_for_a_while_and_longer_each_time() {
         assert!(leader_history.failed_lately(THERE, at(until - 1)));
         assert!(!leader_history.failed_lately(THERE, at(until)));
         second = until;
-        wait = (wait * 2).min(REIGN_BACKOFF_MAX.as_secs());
+        wait = (wait * 2).min(LEADERSHIP_BACKOFF_MAX.as_secs());
     }
-    assert_eq!(wait, REIGN_BACKOFF_MAX.as_secs(), "bounded");
+    assert_eq!(wait, LEADERSHIP_BACKOFF_MAX.as_secs(), "bounded");
 }
 
 #[test]

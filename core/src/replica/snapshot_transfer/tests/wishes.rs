@@ -7,7 +7,7 @@ fn wishes(effects: &[Effect]) -> Vec<(u64, u64)> {
     let wishes = effects.iter().filter_map(|effect| match effect {
         Effect::Send {
             to,
-            message: Message::SnapshotWish { from },
+            message: Message::SnapshotWanted { from },
             ..
         } => Some((to.get(), from.get())),
         _ => None,
@@ -108,7 +108,7 @@ fn free_space_ends_the_pause_of_a_snapshot_request() {
         witness.reject_snapshot(ID);
     }
     assert_eq!(wishes(&tick(&mut witness, 7999)), []);
-    witness.retry_wish();
+    witness.retry_snapshot_request();
     assert_eq!(wishes(&tick(&mut witness, 7999)).len(), 1);
 }
 
@@ -130,7 +130,7 @@ fn a_server_that_lacks_the_entries_asks_again_soon_though_it_could_not_keep_them
 #[test]
 fn a_server_without_a_snapshot_of_that_slot_offers_nothing() {
     let mut full = replica(2, 100);
-    let wish = |from| Message::SnapshotWish {
+    let wish = |from| Message::SnapshotWanted {
         from: Slot::new(from),
     };
     assert!(hear(&mut full, 1, 1, wish(90)).is_empty());

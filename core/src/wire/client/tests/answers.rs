@@ -93,16 +93,16 @@ fn samples() -> Vec<(&'static str, &'static str, Reply)> {
         ("locks", "list", Reply::Locks { page: Page { locks: vec![free(), lock()], more: true }, slot, stamp }),
         ("no_locks", "list", Reply::Locks { page: Page { locks: vec![], more: false }, slot, stamp }),
         ("place", "place", Reply::Position { place: Some(place()), slot, stamp }),
-        ("explained_get", "explain_stale", Reply::DryRun { forecast: DryRun::Get(many()), slot, stamp }),
-        ("explained_wait", "explain", Reply::DryRun { forecast: DryRun::Wait { position: 3, by: by() }, slot, stamp }),
-        ("explained_do", "explain", Reply::DryRun { forecast: DryRun::Do { ends: by() }, slot, stamp }),
-        ("explained_do_no_harm", "explain", Reply::DryRun { forecast: DryRun::Do { ends: vec![] }, slot, stamp }),
-        ("explained_fail", "explain", Reply::DryRun { forecast: DryRun::Fail(Refusal::Held { by: by() }), slot, stamp }),
+        ("explained_get", "explain_stale", Reply::DryRun { outcome: DryRun::Get(many()), slot, stamp }),
+        ("explained_wait", "explain", Reply::DryRun { outcome: DryRun::Wait { position: 3, by: by() }, slot, stamp }),
+        ("explained_do", "explain", Reply::DryRun { outcome: DryRun::Do { ends: by() }, slot, stamp }),
+        ("explained_do_no_harm", "explain", Reply::DryRun { outcome: DryRun::Do { ends: vec![] }, slot, stamp }),
+        ("explained_fail", "explain", Reply::DryRun { outcome: DryRun::Fail(Refusal::Held { by: by() }), slot, stamp }),
         ("place_of_nobody", "place_stale", Reply::Position { place: None, slot, stamp }),
-        ("past", "history", Reply::Events { past: past(), slot, stamp }),
-        ("past_of_nothing", "watch", Reply::Events { past: EventPage { transitions: vec![], is_cut: false, ..past() }, slot, stamp }),
-        ("belongings", "belongings", Reply::SessionContents { belongings: Ok(had(vec![grant(), again.clone()])), tokens: vec![Token([5; 32]), Token([6; 32])], slot }),
-        ("belongings_none", "belongings", Reply::SessionContents { belongings: Ok(SessionContents { identifier: Bytes::new(), grace_ms: None, waiting: vec![], ..had(vec![]) }), tokens: vec![], slot }),
+        ("past", "history", Reply::Events { page: past(), slot, stamp }),
+        ("past_of_nothing", "watch", Reply::Events { page: EventPage { transitions: vec![], is_cut: false, ..past() }, slot, stamp }),
+        ("belongings", "belongings", Reply::SessionContents { contents: Ok(had(vec![grant(), again.clone()])), tokens: vec![Token([5; 32]), Token([6; 32])], slot }),
+        ("belongings_none", "belongings", Reply::SessionContents { contents: Ok(SessionContents { identifier: Bytes::new(), grace_ms: None, waiting: vec![], ..had(vec![]) }), tokens: vec![], slot }),
         ("servers", "servers", Reply::Servers { nodes, leader: Some(NodeId::new(2)), applied: slot, digest: 0xfeed }),
         ("lock_stale", "query_stale", Reply::Lock { view: lock(), slot, stamp }),
         ("locks_stale", "list_stale", Reply::Locks { page: Page { locks: vec![lock()], more: true }, slot, stamp }),
@@ -129,7 +129,7 @@ fn refusals() -> Vec<(&'static str, &'static str, Reply)> {
         ("not_leased", "renew", no(Refusal::NotLeased)),
         ("no_such_ticket", "cancel", no(Refusal::NoSuchTicket)),
         ("session_gone", "keep_alive", no(Refusal::SessionGone)),
-        ("belongings_gone", "belongings", Reply::SessionContents { belongings: Err(Refusal::SessionGone), tokens: vec![], slot: Slot::new(99) }),
+        ("belongings_gone", "belongings", Reply::SessionContents { contents: Err(Refusal::SessionGone), tokens: vec![], slot: Slot::new(99) }),
         ("session_killed", "keep_alive", no(Refusal::SessionKilled)),
         ("no_such_session", "kill_session", no(Refusal::NoSuchSession)),
         ("identifier_in_use", "open_session", no(Refusal::IdentifierInUse)),
@@ -164,14 +164,14 @@ fn refusals() -> Vec<(&'static str, &'static str, Reply)> {
 
 /// The bytes of the reply to the request with this name.
 fn answer_bytes(request: &str, reply: &Reply) -> BytesMut {
-    let mut edge = edge();
-    prove(&mut edge);
+    let mut server = server();
+    prove(&mut server);
     let asks = requests::samples();
     let found = asks.iter().find(|(name, ..)| *name == request);
     let (_, client, ask) = found.unwrap();
-    let (asked, _) = read(&mut edge, &requests::bytes_of(client, ask));
+    let (asked, _) = read(&mut server, &requests::bytes_of(client, ask));
     let mut out = BytesMut::new();
-    assert!(edge.reply(&config(), asked[0].number, reply, &mut out));
+    assert!(server.reply(&config(), asked[0].number, reply, &mut out));
     out
 }
 
@@ -197,9 +197,9 @@ fn a_refusal_is_read_although_its_text_ends_inside_a_character() {
     for more in ["", "x"] {
         let what = String::from(more) + &"é".repeat(600);
         let reply = Reply::Failed(Failure::Invalid(what.leak()));
-        let heard = words(&mut answer_bytes("unlock", &reply));
+        let heard = messages(&mut answer_bytes("unlock", &reply));
         assert!(
-            matches!(&heard[0].word, ServerMessage::Rejected(no) if no.code == codes::INVALID.number)
+            matches!(&heard[0].message, ServerMessage::Rejected(no) if no.code == codes::INVALID.number)
         );
     }
 }
@@ -214,8 +214,8 @@ fn every_answer_begins_with_its_stream_and_request() {
     }
 }
 
-fn explained(forecast: DryRun, slot: Slot) -> Explained {
-    match forecast {
+fn explained(outcome: DryRun, slot: Slot) -> Explained {
+    match outcome {
         DryRun::Get(parts) => Explained::Get(parts),
         DryRun::Wait { position, by } => Explained::Wait { position, by },
         DryRun::Do { ends } => Explained::Do { ends },
@@ -248,7 +248,7 @@ fn server_rows(nodes: &[NodeId], leader: Option<NodeId>) -> Vec<ServerRow> {
 /// What a client that resumes its session receives.
 fn had_as(reply: Reply) -> ServerMessage {
     let Reply::SessionContents {
-        belongings: Ok(belongings),
+        contents: Ok(contents),
         tokens,
         slot,
     } = reply
@@ -256,7 +256,7 @@ fn had_as(reply: Reply) -> ServerMessage {
         panic!("{reply:?}");
     };
     ServerMessage::SessionContents {
-        belongings,
+        contents,
         tokens,
         slot,
     }
@@ -303,11 +303,11 @@ pub(super) fn heard_as(reply: Reply, is_stale: bool) -> ServerMessage {
         Reply::Queues { page, slot, stamp } => ServerMessage::Queues(at(slot, stamp), page),
         Reply::Position { place, slot, stamp } => ServerMessage::Position(at(slot, stamp), place),
         Reply::DryRun {
-            forecast,
+            outcome,
             slot,
             stamp,
-        } => ServerMessage::Explained(at(slot, stamp), explained(forecast, slot)),
-        Reply::Events { past, slot, stamp } => ServerMessage::Events { past, slot, stamp },
+        } => ServerMessage::Explained(at(slot, stamp), explained(outcome, slot)),
+        Reply::Events { page, slot, stamp } => ServerMessage::Events { page, slot, stamp },
         Reply::Servers {
             nodes,
             leader,
@@ -327,9 +327,9 @@ pub(super) fn heard_as(reply: Reply, is_stale: bool) -> ServerMessage {
 #[test]
 fn every_answer_is_heard_as_it_was_said() {
     for (name, request, reply) in samples() {
-        let heard = words(&mut answer_bytes(request, &reply));
-        let word = heard_as(reply, request.ends_with("_stale"));
-        assert_eq!(heard, [Heard { id: ID, word }], "{name}");
+        let heard = messages(&mut answer_bytes(request, &reply));
+        let message = heard_as(reply, request.ends_with("_stale"));
+        assert_eq!(heard, [Heard { id: ID, message }], "{name}");
     }
 }
 
@@ -358,7 +358,7 @@ fn every_refusal_is_heard_with_its_code_and_its_reason() {
                 ..
             }
             | Reply::SessionContents {
-                belongings: Err(refusal),
+                contents: Err(refusal),
                 slot,
                 ..
             } => (
@@ -369,8 +369,8 @@ fn every_refusal_is_heard_with_its_code_and_its_reason() {
             Reply::Failed(failure) => (codes::of_failure(failure), format!("{failure}"), None),
             _ => panic!("a refusal"),
         };
-        let heard = words(&mut answer_bytes(request, &reply));
-        let ServerMessage::Rejected(rejection) = &heard[0].word else {
+        let heard = messages(&mut answer_bytes(request, &reply));
+        let ServerMessage::Rejected(rejection) = &heard[0].message else {
             panic!("{name} is a refusal");
         };
         assert_eq!(rejection.code, code.number, "{name}");
@@ -384,25 +384,25 @@ fn every_refusal_is_heard_with_its_code_and_its_reason() {
 
 #[test]
 fn a_waiting_claim_is_answered_twice_under_one_id() {
-    let mut edge = edge();
+    let mut server = server();
     let claim = requests::bytes_of(&Client::None, &Ask::Acquire(acquire("a", 1000)));
-    let (asked, mut out) = read(&mut edge, &claim);
+    let (asked, mut out) = read(&mut server, &claim);
     let number = asked[0].number;
     let queued = Answer::Queued {
         ticket: TicketId::new(1),
         position: 1,
     };
     for answer in [queued, Answer::Granted(grant())] {
-        assert!(edge.open().eq([number]), "still open");
-        assert!(edge.reply(&config(), number, &decided(answer, None), &mut out));
+        assert!(server.open().eq([number]), "still open");
+        assert!(server.reply(&config(), number, &decided(answer, None), &mut out));
     }
-    assert_eq!(edge.open().count(), 0);
+    assert_eq!(server.open().count(), 0);
     let again = decided(Answer::Granted(grant()), None);
     assert!(
-        !edge.reply(&config(), number, &again, &mut out),
+        !server.reply(&config(), number, &again, &mut out),
         "said once"
     );
-    let heard = words(&mut out);
+    let heard = messages(&mut out);
     assert_eq!(heard.len(), 2);
     assert!(heard.iter().all(|one| one.id == ID));
 }
@@ -421,7 +421,7 @@ fn an_answer_of_a_later_version_is_stepped_over() {
         heard,
         Heard {
             id: RequestId::new(0),
-            word: ServerMessage::Pong
+            message: ServerMessage::Pong
         }
     );
 }
@@ -471,8 +471,8 @@ proptest! {
         let (holder, fence) = (Bytes::from(holder), Fence::new(fence));
         let grant = Grant { fence, session, life, holder, remaining_ms, replayed, ..grant() };
         let reply = decided(Answer::Granted(grant), Some(Token(token)));
-        let heard = words(&mut answer_bytes("set_lock", &reply));
-        prop_assert_eq!(&heard[0].word, &heard_as(reply, false));
+        let heard = messages(&mut answer_bytes("set_lock", &reply));
+        prop_assert_eq!(&heard[0].message, &heard_as(reply, false));
     }
 }
 
@@ -486,10 +486,10 @@ fn what_servers_said_before_is_still_heard() {
         let digit = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
         let mut bytes: BytesMut = (0..hex.len()).step_by(2).map(digit).collect();
         let mut caller = ClientConnection::default();
-        let word = caller.read(&mut bytes).unwrap().unwrap().word;
+        let message = caller.read(&mut bytes).unwrap().unwrap().message;
         assert!(
-            !matches!(word, ServerMessage::Rejected(_)),
-            "{name}: {word:?}"
+            !matches!(message, ServerMessage::Rejected(_)),
+            "{name}: {message:?}"
         );
         assert_eq!(caller.mark(), None, "{name} has no hash");
         heard += 1;

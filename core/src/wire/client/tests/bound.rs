@@ -14,15 +14,20 @@ fn key() -> PrivateKey {
 }
 
 /// What the edge passes on when a client with this key, or without one, sends `ask`.
-fn said(edge: &mut ServerConnection, key: Option<PrivateKey>, client: Client, ask: &Ask) -> Asked {
+fn said(
+    server: &mut ServerConnection,
+    key: Option<PrivateKey>,
+    client: Client,
+    ask: &Ask,
+) -> Asked {
     let mut out = BytesMut::new();
     ClientConnection::bound_to(key).ask(ID, &client, ask, &mut out);
-    let (mut asked, out) = read(edge, &out);
-    assert!(out.is_empty(), "{:?}", words(&mut out.clone()));
+    let (mut asked, out) = read(server, &out);
+    assert!(out.is_empty(), "{:?}", messages(&mut out.clone()));
     asked.remove(0)
 }
 
-fn granted(edge: &mut ServerConnection, asked: &Asked) -> Token {
+fn granted(server: &mut ServerConnection, asked: &Asked) -> Token {
     let Ask::Acquire(acquire) = &asked.request.ask else {
         panic!("a claim");
     };
@@ -45,8 +50,8 @@ fn granted(edge: &mut ServerConnection, asked: &Asked) -> Token {
         item: None,
     };
     let mut out = BytesMut::new();
-    assert!(edge.reply(&config(), asked.number, &reply, &mut out));
-    match words(&mut out).remove(0).word {
+    assert!(server.reply(&config(), asked.number, &reply, &mut out));
+    match messages(&mut out).remove(0).message {
         ServerMessage::Decided { token, .. } => token.unwrap(),
         other => panic!("{other:?}"),
     }
@@ -54,32 +59,35 @@ fn granted(edge: &mut ServerConnection, asked: &Asked) -> Token {
 
 #[test]
 fn a_client_that_names_a_key_gets_a_token_that_is_bound_to_it() {
-    let mut edge = edge();
+    let mut server = server();
     let claim = Ask::Acquire(acquire("a", 0));
-    let asked = said(&mut edge, None, Client::Key(ID), &claim);
-    assert_eq!(granted(&mut edge, &asked), PLAIN);
-    let asked = said(&mut edge, Some(key()), Client::Key(ID), &claim);
-    assert_eq!(granted(&mut edge, &asked), PLAIN.bound_to(&key().public()));
+    let asked = said(&mut server, None, Client::Key(ID), &claim);
+    assert_eq!(granted(&mut server, &asked), PLAIN);
+    let asked = said(&mut server, Some(key()), Client::Key(ID), &claim);
+    assert_eq!(
+        granted(&mut server, &asked),
+        PLAIN.bound_to(&key().public())
+    );
 }
 
 #[test]
 fn a_client_that_resumes_with_a_key_gets_bound_tokens_again() {
-    let mut edge = edge();
-    prove(&mut edge);
+    let mut server = server();
+    prove(&mut server);
     let after = Fence::default();
     let query = Ask::Read(Query::SessionContents {
         session: SESSION,
         after,
     });
-    let asked = said(&mut edge, Some(key()), Client::None, &query);
+    let asked = said(&mut server, Some(key()), Client::None, &query);
     let reply = Reply::SessionContents {
-        belongings: Ok(views::had(vec![answers::grant()])),
+        contents: Ok(views::had(vec![answers::grant()])),
         tokens: vec![PLAIN],
         slot: Slot::new(3),
     };
     let mut out = BytesMut::new();
-    assert!(edge.reply(&config(), asked.number, &reply, &mut out));
-    let ServerMessage::SessionContents { tokens, .. } = words(&mut out).remove(0).word else {
+    assert!(server.reply(&config(), asked.number, &reply, &mut out));
+    let ServerMessage::SessionContents { tokens, .. } = messages(&mut out).remove(0).message else {
         panic!("it was asked for");
     };
     assert_eq!(tokens, [PLAIN.bound_to(&key().public())]);
@@ -90,7 +98,7 @@ fn a_client_that_resumes_with_a_key_gets_bound_tokens_again() {
 fn a_retry_without_the_key_is_another_request() {
     let claim = Ask::Acquire(acquire("a", 0));
     let client = |key| {
-        said(&mut edge(), key, Client::Key(ID), &claim)
+        said(&mut server(), key, Client::Key(ID), &claim)
             .request
             .client
     };
@@ -111,13 +119,13 @@ fn a_client_with_a_key_signs_what_it_proves() {
         bound: None,
     };
     let release = Ask::release(proof.clone());
-    let asked = said(&mut edge(), Some(key()), Client::None, &release);
+    let asked = said(&mut server(), Some(key()), Client::None, &release);
     let signed = proof.signed(&key(), Act::Release { all: false }).unwrap();
     assert_eq!(asked.request.ask, Ask::release(signed.clone()));
     // A request that another key signed is not changed.
     let other = Some(PrivateKey::new([8; 32]));
     let asked = said(
-        &mut edge(),
+        &mut server(),
         other,
         Client::None,
         &Ask::release(signed.clone()),
@@ -130,9 +138,9 @@ fn what_is_no_key_is_refused() {
     let mut out = BytesMut::new();
     put_fixed(&mut out, numbers::UNLOCK_PUBLIC_KEY, &[0; 32]);
     ClientConnection::default().ask(ID, &Client::None, &Ask::Acquire(acquire("a", 0)), &mut out);
-    let (asked, mut out) = read(&mut edge(), &out);
+    let (asked, mut out) = read(&mut server(), &out);
     assert!(asked.is_empty());
-    let ServerMessage::Rejected(no) = words(&mut out).remove(0).word else {
+    let ServerMessage::Rejected(no) = messages(&mut out).remove(0).message else {
         panic!("it is refused");
     };
     assert_eq!(no.code, codes::BAD_VALUE.number);
@@ -141,7 +149,7 @@ fn what_is_no_key_is_refused() {
 #[test]
 fn a_client_with_a_key_signs_its_claim_and_need_not() {
     let claim = Ask::Acquire(acquire("a", 0));
-    let asked = said(&mut edge(), Some(key()), Client::None, &claim);
+    let asked = said(&mut server(), Some(key()), Client::None, &claim);
     let by = asked.request.claimant.unwrap();
     let text = alloc::format!("take \"a\" exclusive {}", key().public());
     assert_eq!(by.key, key().public());
@@ -151,11 +159,11 @@ fn a_client_with_a_key_signs_its_claim_and_need_not() {
         let mut out = BytesMut::new();
         put_fixed(&mut out, register, value);
         ClientConnection::default().ask(ID, &Client::None, &claim, &mut out);
-        read(&mut edge(), &out)
+        read(&mut server(), &out)
     };
     let (asked, _) = with_only(numbers::UNLOCK_PUBLIC_KEY, &key().public().0);
     assert_eq!(asked[0].request.claimant, None);
     let (_, mut out) = with_only(numbers::UNLOCK_SIGNATURE, &[1; 64]);
-    let refusal = words(&mut out).remove(0).word;
+    let refusal = messages(&mut out).remove(0).message;
     assert!(matches!(refusal, ServerMessage::Rejected(no) if no.code == codes::MISSING.number));
 }

@@ -9,11 +9,11 @@ const CHANGES: [u8; 3] = [0x01, 0x80, 0xff];
 /// Reads `bytes` as a server that trusts the session 0x55. Each request that results must be one
 /// that our client could have sent.
 fn survive(bytes: &[u8]) {
-    let mut edge = edge();
-    prove(&mut edge);
+    let mut server = server();
+    prove(&mut server);
     let (mut asked, mut out) = (Vec::new(), BytesMut::new());
     let mut buffer = BytesMut::from(bytes);
-    let _ = edge.read(&config(), &mut buffer, &mut asked, &mut out);
+    let _ = server.read(&config(), &mut buffer, &mut asked, &mut out);
     for one in asked {
         let Request { client, ask, .. } = one.request;
         if ask == Ask::Me {
@@ -28,7 +28,7 @@ fn survive(bytes: &[u8]) {
         };
         let mut said = BytesMut::new();
         ClientConnection::default().ask(id, &client, &ask, &mut said);
-        let mut fresh = super::edge();
+        let mut fresh = super::server();
         prove(&mut fresh);
         let (again, _) = read(&mut fresh, &said);
         assert_eq!(again[0].request.ask, ask);

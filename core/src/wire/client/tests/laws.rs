@@ -10,16 +10,16 @@ use crate::wire::codes::Code;
 
 /// The only refusal that the edge wrote.
 fn refusal(out: &mut BytesMut) -> Rejection {
-    let mut heard = words(out);
+    let mut heard = messages(out);
     assert_eq!(heard.len(), 1);
-    match heard.remove(0).word {
+    match heard.remove(0).message {
         ServerMessage::Rejected(rejection) => rejection,
-        word => panic!("a refusal was expected, not {word:?}"),
+        message => panic!("a refusal was expected, not {message:?}"),
     }
 }
 
 fn refused_as(bytes: &[u8], code: Code) -> Rejection {
-    let (asked, mut out) = read(&mut edge(), bytes);
+    let (asked, mut out) = read(&mut server(), bytes);
     assert_eq!(asked, [], "nothing is asked");
     let rejection = refusal(&mut out);
     assert_eq!(rejection.code, code.number, "{}", rejection.text);
@@ -35,16 +35,16 @@ fn join(parts: &[&[u8]]) -> Vec<u8> {
 
 #[test]
 fn the_claim_is_forgotten_when_it_was_made() {
-    let mut edge = edge();
-    let (asked, mut out) = read(&mut edge, &join(&[NAME, b"\x70\0\x70\0"]));
+    let mut server = server();
+    let (asked, mut out) = read(&mut server, &join(&[NAME, b"\x70\0\x70\0"]));
     assert_eq!(asked.len(), 1, "the second has no name");
     assert_eq!(refusal(&mut out).code, codes::MISSING.number);
 }
 
 #[test]
 fn the_session_stays_when_the_claim_was_made() {
-    let mut edge = edge();
-    prove(&mut edge);
+    let mut server = server();
+    prove(&mut server);
     let mut out = BytesMut::new();
     let ask = Ask::Servers;
     let mut caller = ClientConnection::default();
@@ -52,36 +52,36 @@ fn the_session_stays_when_the_claim_was_made() {
     let first = out.len();
     caller.ask(ID, &in_session(2), &ask, &mut out);
     assert_eq!(out.len() - first, first - 18, "it is not said again");
-    let (asked, _) = read(&mut edge, &out);
+    let (asked, _) = read(&mut server, &out);
     let clients: Vec<_> = asked.iter().map(|one| one.request.client).collect();
     assert_eq!(clients, [in_session(1), in_session(2)]);
     // They apply until they are reset.
-    let (asked, mut out) = read(&mut edge, b"\x70\x18\x30\x06\0\0\0\0\0\0\0\x03\x70\x15");
+    let (asked, mut out) = read(&mut server, b"\x70\x18\x30\x06\0\0\0\0\0\0\0\x03\x70\x15");
     assert_eq!(asked, []);
-    let heard = words(&mut out);
-    assert_eq!(heard[0].word, ServerMessage::Reset);
+    let heard = messages(&mut out);
+    assert_eq!(heard[0].message, ServerMessage::Reset);
     assert!(
-        matches!(&heard[1].word, ServerMessage::Rejected(no) if no.code == codes::MISSING.number)
+        matches!(&heard[1].message, ServerMessage::Rejected(no) if no.code == codes::MISSING.number)
     );
 }
 
 #[test]
 fn streams_do_not_see_each_others_registers() {
-    let mut edge = edge();
+    let mut server = server();
     let stream = |number: u8| [0x20, 0x02, 0, 0, 0, number];
     // The name is on stream 1, and the command on stream 2, which has nothing to lock.
     let bytes = join(&[&stream(1), NAME, &stream(2), b"\x70\0"]);
-    let (asked, mut out) = read(&mut edge, &bytes);
+    let (asked, mut out) = read(&mut server, &bytes);
     assert_eq!(asked, []);
     assert_eq!(refusal(&mut out).code, codes::MISSING.number);
     // Now the command is on stream 1.
-    let (asked, _) = read(&mut edge, &join(&[&stream(1), b"\x70\0"]));
+    let (asked, _) = read(&mut server, &join(&[&stream(1), b"\x70\0"]));
     assert_eq!(asked.len(), 1);
 }
 
 #[test]
 fn an_unknown_register_is_skipped_and_counted() {
-    let mut edge = edge();
+    let mut server = server();
     let strange = [0x0fff, 0x1fff, 0x2fff, 0x3fff, 0x4fff, 0x5fff, 0x6fff];
     let mut bytes = Vec::new();
     for number in strange {
@@ -90,7 +90,7 @@ fn an_unknown_register_is_skipped_and_counted() {
     }
     bytes.extend_from_slice(b"\x8f\xff\x02hi\x9f\xff\0\x02hi\xaf\xff\0\0\0\x02hi");
     bytes.extend_from_slice(b"\xbf\xff\0\0\0\0\0\0\0\x02hi");
-    let (asked, out) = read(&mut edge, &join(&[&bytes, NAME, b"\x70\0"]));
+    let (asked, out) = read(&mut server, &join(&[&bytes, NAME, b"\x70\0"]));
     assert_eq!(asked.len(), 1);
     assert!(out.is_empty());
 }
@@ -98,7 +98,7 @@ fn an_unknown_register_is_skipped_and_counted() {
 #[test]
 fn an_unknown_command_is_answered() {
     for number in [b"\x7f\xff", b"\xcf\xff", b"\x70\x02", b"\xff\xff"] {
-        let (asked, mut out) = read(&mut edge(), number);
+        let (asked, mut out) = read(&mut server(), number);
         assert_eq!(asked, []);
         let wire = out.clone();
         assert_eq!(refusal(&mut out).code, codes::INVALID_COMMAND.number);
@@ -130,7 +130,7 @@ fn a_length_over_its_cap_ends_the_connection_before_its_bytes_come() {
     for (bytes, command, found, max) in cases {
         let (mut asked, mut out) = (Vec::new(), BytesMut::new());
         let mut buffer = BytesMut::from(bytes);
-        let error = edge()
+        let error = server()
             .read(&config(), &mut buffer, &mut asked, &mut out)
             .unwrap_err();
         assert_eq!(
@@ -151,18 +151,18 @@ fn a_name_at_its_cap_is_taken() {
     let mut bytes = BytesMut::new();
     let ask = Ask::Read(Query::Inspect { key: path(&name) });
     ClientConnection::default().ask(ID, &Client::None, &ask, &mut bytes);
-    assert_eq!(read(&mut edge(), &bytes).0[0].request.ask, ask);
+    assert_eq!(read(&mut server(), &bytes).0[0].request.ask, ask);
 }
 
 #[test]
 fn there_is_no_stream_64() {
     let (mut asked, mut out) = (Vec::new(), BytesMut::new());
     let mut buffer = BytesMut::from(&b"\x20\x02\0\0\0\x40"[..]);
-    let read = edge().read(&config(), &mut buffer, &mut asked, &mut out);
+    let read = server().read(&config(), &mut buffer, &mut asked, &mut out);
     assert_eq!(read, Err(StreamError::BadStream { found: 64 }));
     assert_eq!(refusal(&mut out).code, codes::BAD_STREAM.number);
     let (asked, _) = super::read(
-        &mut edge(),
+        &mut server(),
         &join(&[b"\x20\x02\0\0\0\x3f", NAME, b"\x70\0"]),
     );
     assert_eq!(asked.len(), 1, "63 is the last");
@@ -172,14 +172,14 @@ fn there_is_no_stream_64() {
 fn a_claim_with_something_unserved_in_it_is_never_granted_without_it() {
     // A deadline: nothing must be granted after it. The next claim is valid.
     let bytes = join(&[NAME, b"\x30\x11", &[9; 8], SET_LOCK, NAME, SET_LOCK]);
-    let (asked, mut out) = read(&mut edge(), &bytes);
+    let (asked, mut out) = read(&mut server(), &bytes);
     assert_eq!(asked.len(), 1);
     assert_eq!(refusal(&mut out).code, codes::UNSUPPORTED.number);
 }
 
 #[test]
 fn a_command_that_is_not_served_is_refused_itself_and_not_the_next_one() {
-    let (asked, mut out) = read(&mut edge(), &join(&[b"\x70\x1f", NAME, SET_LOCK]));
+    let (asked, mut out) = read(&mut server(), &join(&[b"\x70\x1f", NAME, SET_LOCK]));
     assert_eq!(refusal(&mut out).code, codes::UNSUPPORTED.number);
     assert_eq!(asked.len(), 1, "the lock is asked for");
 }
@@ -206,7 +206,7 @@ fn keys_are_added_to_a_claim() {
     for end in [&[OTHER, SET_LOCK][..], &[OTHER, ADD_KEY, SET_LOCK]] {
         let static_life = b"\0\x01\x01";
         let bytes = join(&[&[static_life, NAME, SHARED, ADD_KEY], end].concat());
-        let (asked, _) = read(&mut edge(), &bytes);
+        let (asked, _) = read(&mut server(), &bytes);
         let found = both(&asked[0].request.ask);
         assert_eq!(found, (expected.clone(), Life::Static));
     }
@@ -224,11 +224,11 @@ fn keys_that_are_no_claim_are_refused() {
         .flat_map(|n| [b"\x90\x05\0\x01", &[n + 1][..], ADD_KEY].concat())
         .collect();
     let whole = names.len() / 65 * 64;
-    let (asked, _) = read(&mut edge(), &join(&[&names[..whole], SET_LOCK]));
+    let (asked, _) = read(&mut server(), &join(&[&names[..whole], SET_LOCK]));
     assert_eq!(asked.len(), 1, "64 are a claim");
     refused_as(&join(&[&names, SET_LOCK]), code);
     // A million keys take no more memory than one.
-    let mut million = edge();
+    let mut million = server();
     let thousand = names.repeat(15);
     for _ in 0..1_026 {
         assert!(read(&mut million, &thousand).0.is_empty());
@@ -256,11 +256,12 @@ fn a_zone_is_known_by_its_name_as_soon_as_the_configuration_has_it() {
         .shared()
         .apply(at, ClusterTime::ZERO, "", seen, &change);
     let after = Config::of(before.me(), after.unwrap()).unwrap();
-    let mut edge = edge();
+    let mut server = server();
     let mut ask = |config: &Config| {
         let (mut asked, mut out) = (Vec::new(), BytesMut::new());
         let mut buffer = BytesMut::from(&bytes[..]);
-        edge.read(config, &mut buffer, &mut asked, &mut out)
+        server
+            .read(config, &mut buffer, &mut asked, &mut out)
             .unwrap();
         asked.first().map(|asked| asked.request.zone)
     };
@@ -286,7 +287,7 @@ fn bad_values_are_named_and_the_connection_lives() {
         codes::UNKNOWN_ZONE,
     );
     let (asked, _) = read(
-        &mut edge(),
+        &mut server(),
         &join(&[b"\x90\x03\0\x07default", NAME, b"\x70\0"]),
     );
     assert_eq!(asked.len(), 1);
@@ -294,12 +295,12 @@ fn bad_values_are_named_and_the_connection_lives() {
 
 #[test]
 fn only_a_client_that_proved_a_session_uses_it() {
-    let belongings = Query::SessionContents {
+    let contents = Query::SessionContents {
         session: SESSION,
         after: Fence::default(),
     };
     let asks = [
-        (Client::None, Ask::Read(belongings)),
+        (Client::None, Ask::Read(contents)),
         (in_session(1), Ask::Acquire(acquire("x", 0))),
         (Client::None, Ask::KeepAlive { session: SESSION }),
         (Client::None, Ask::CloseSession { session: SESSION }),
@@ -307,46 +308,46 @@ fn only_a_client_that_proved_a_session_uses_it() {
     for (client, ask) in asks {
         let bytes = requests::bytes_of(&client, &ask);
         refused_as(&bytes, codes::UNPROVED_SESSION);
-        let mut edge = edge();
-        prove(&mut edge);
-        assert_eq!(read(&mut edge, &bytes).0[0].request.ask, ask);
+        let mut server = server();
+        prove(&mut server);
+        assert_eq!(read(&mut server, &bytes).0[0].request.ask, ask);
     }
 }
 
 #[test]
 fn a_wrong_secret_proves_nothing() {
-    let mut edge = edge();
+    let mut server = server();
     let ask = Ask::Resume {
         session: SESSION,
         secret: Token([0; 32]),
     };
-    let (asked, mut out) = read(&mut edge, &requests::bytes_of(&Client::None, &ask));
+    let (asked, mut out) = read(&mut server, &requests::bytes_of(&Client::None, &ask));
     let failed = Reply::Failed(Failure::BadProof);
-    edge.reply(&config(), asked[0].number, &failed, &mut out);
+    server.reply(&config(), asked[0].number, &failed, &mut out);
     let keep_alive = Ask::KeepAlive { session: SESSION };
-    let (asked, mut out) = read(&mut edge, &requests::bytes_of(&Client::None, &keep_alive));
+    let (asked, mut out) = read(&mut server, &requests::bytes_of(&Client::None, &keep_alive));
     assert_eq!(asked, []);
     assert_eq!(refusal(&mut out).code, codes::UNPROVED_SESSION.number);
 }
 
 #[test]
 fn one_request_too_many_is_busy_and_one_answer_makes_room() {
-    let mut edge = edge();
+    let mut server = server();
     let request = join(&[NAME, b"\x70\x13"]);
-    let (asked, out) = read(&mut edge, &request.repeat(REQUESTS_MAX));
+    let (asked, out) = read(&mut server, &request.repeat(REQUESTS_MAX));
     assert_eq!(asked.len(), REQUESTS_MAX);
     assert!(out.is_empty());
-    let (more, mut out) = read(&mut edge, &request);
+    let (more, mut out) = read(&mut server, &request);
     assert_eq!(more, []);
     assert_eq!(refusal(&mut out).code, codes::BUSY.number);
     let failed = Reply::Failed(Failure::NoQuorum);
-    edge.reply(&config(), asked[7].number, &failed, &mut out);
-    assert_eq!(read(&mut edge, &request).0.len(), 1);
+    server.reply(&config(), asked[7].number, &failed, &mut out);
+    assert_eq!(read(&mut server, &request).0.len(), 1);
 }
 
 #[test]
 fn a_connection_has_at_most_64_sessions() {
-    let mut edge = edge();
+    let mut server = server();
     let open = Ask::OpenSession {
         ttl_ms: 1000,
         identifier: Bytes::new(),
@@ -355,7 +356,7 @@ fn a_connection_has_at_most_64_sessions() {
     };
     let open = requests::bytes_of(&Client::None, &open);
     for number in 1..=64 {
-        let (asked, mut out) = read(&mut edge, &open);
+        let (asked, mut out) = read(&mut server, &open);
         let answer = crate::machine::answer::Answer::SessionOpened {
             session: SessionId::new(number),
             ttl_ms: 1000,
@@ -367,9 +368,9 @@ fn a_connection_has_at_most_64_sessions() {
             unheard: None,
             item: None,
         };
-        edge.reply(&config(), asked[0].number, &reply, &mut out);
+        server.reply(&config(), asked[0].number, &reply, &mut out);
     }
-    let (asked, mut out) = read(&mut edge, &open);
+    let (asked, mut out) = read(&mut server, &open);
     assert_eq!(asked, []);
     assert_eq!(refusal(&mut out).code, codes::BUSY.number);
 }
@@ -381,13 +382,13 @@ fn a_client_of_another_cluster_is_told() {
     caller.hello(ID, ClusterId([7; 16]), &mut out);
     caller.hello(ID, ClusterId([8; 16]), &mut out);
     caller.ping(ID, &mut out);
-    let (_, mut out) = read(&mut edge(), &out);
-    let heard = words(&mut out);
-    assert!(matches!(heard[0].word, ServerMessage::Hello { .. }));
+    let (_, mut out) = read(&mut server(), &out);
+    let heard = messages(&mut out);
+    assert!(matches!(heard[0].message, ServerMessage::Hello { .. }));
     assert!(
-        matches!(&heard[1].word, ServerMessage::Rejected(no) if no.code == codes::WRONG_CLUSTER.number)
+        matches!(&heard[1].message, ServerMessage::Rejected(no) if no.code == codes::WRONG_CLUSTER.number)
     );
-    assert_eq!(heard[2].word, ServerMessage::Pong);
+    assert_eq!(heard[2].message, ServerMessage::Pong);
     assert!(heard.iter().all(|one| one.id == ID));
 }
 
@@ -412,32 +413,32 @@ fn every_command_has_its_class_and_no_number_is_used_twice() {
 
 #[test]
 fn a_connection_has_at_most_64_sessions_however_fast_it_asks() {
-    let mut edge = edge();
-    let resume = |edge: &mut ServerConnection, number| {
+    let mut server = server();
+    let resume = |server: &mut ServerConnection, number| {
         let mut out = BytesMut::new();
         let ask = Ask::Resume {
             session: SessionId::new(number),
             secret: Token([3; 32]),
         };
         ClientConnection::default().ask(RequestId::new(number), &Client::None, &ask, &mut out);
-        let (asked, mut out) = read(edge, &out);
+        let (asked, mut out) = read(server, &out);
         let is_asked = asked.first().map(|asked| asked.number);
         is_asked.ok_or_else(|| refusal(&mut out).code)
     };
     let busy = Err(codes::BUSY.number);
     let most = SESSIONS_MAX as u128;
-    let asked: Vec<u64> = (1..=most).flat_map(|n| resume(&mut edge, n)).collect();
+    let asked: Vec<u64> = (1..=most).flat_map(|n| resume(&mut server, n)).collect();
     assert_eq!(asked.len(), SESSIONS_MAX);
-    assert_eq!(resume(&mut edge, most + 1), busy, "none is answered");
+    assert_eq!(resume(&mut server, most + 1), busy, "none is answered");
     // A session that could not be resumed frees its place for another one. The others keep theirs.
     let mut out = BytesMut::new();
     let gone = Reply::Failed(Failure::NoQuorum);
-    assert!(edge.reply(&config(), asked[0], &gone, &mut out));
+    assert!(server.reply(&config(), asked[0], &gone, &mut out));
     for number in &asked[1..] {
-        assert!(edge.reply(&config(), *number, &Reply::Resumed, &mut out));
+        assert!(server.reply(&config(), *number, &Reply::Resumed, &mut out));
     }
-    assert!(resume(&mut edge, most + 2).is_ok());
-    assert_eq!(resume(&mut edge, most + 3), busy);
+    assert!(resume(&mut server, most + 2).is_ok());
+    assert_eq!(resume(&mut server, most + 3), busy);
 }
 
 /// The comment above the line of `source` that starts with `definition`.

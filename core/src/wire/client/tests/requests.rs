@@ -200,12 +200,12 @@ fn the_bytes_are_the_golden_ones() {
 #[test]
 fn every_request_is_heard_as_it_was_said() {
     let trace = TraceId(0x4bf9_2f35_77b3_4da6_a3ce_929d_0e0e_4736);
-    let (mut edge, mut caller) = (edge(), ClientConnection::default().traced(trace));
-    prove(&mut edge);
+    let (mut server, mut caller) = (server(), ClientConnection::default().traced(trace));
+    prove(&mut server);
     for (name, client, ask) in samples() {
         let mut said = BytesMut::new();
         caller.ask(ID, &client, &ask, &mut said);
-        let (asked, out) = read(&mut edge, &said);
+        let (asked, out) = read(&mut server, &said);
         assert!(out.is_empty(), "{name}");
         let request = Request {
             zone: ZoneId::new(0),
@@ -229,12 +229,13 @@ fn requests_come_out_of_a_stream_however_it_is_cut() {
         caller.ask(ID, &client, &ask, &mut stream);
     }
     for piece in [1, 3, 50] {
-        let mut edge = edge();
-        prove(&mut edge);
+        let mut server = server();
+        prove(&mut server);
         let (mut buffer, mut asked, mut out) = (BytesMut::new(), Vec::new(), BytesMut::new());
         for bytes in stream.chunks(piece) {
             buffer.extend_from_slice(bytes);
-            edge.read(&config(), &mut buffer, &mut asked, &mut out)
+            server
+                .read(&config(), &mut buffer, &mut asked, &mut out)
                 .unwrap();
         }
         let heard: Vec<_> = asked.into_iter().map(|one| one.request.ask).collect();
@@ -247,7 +248,7 @@ fn requests_come_out_of_a_stream_however_it_is_cut() {
 #[test]
 fn what_is_not_said_has_a_default() {
     let bytes = b"\x90\x05\0\x03a/b\x70\0";
-    let (asked, _) = read(&mut edge(), bytes);
+    let (asked, _) = read(&mut server(), bytes);
     let expected = Acquire {
         life: Life::Lease { ttl_ms: 30_000 },
         holder: Bytes::new(),
@@ -258,7 +259,7 @@ fn what_is_not_said_has_a_default() {
 
     // 5 s with the command of the first protocol, and a wait without an end.
     let bytes = b"\x90\x05\0\x03a/b\x20\0\0\0\0\x05\x70\x01";
-    let (asked, _) = read(&mut edge(), bytes);
+    let (asked, _) = read(&mut server(), bytes);
     let Ask::Acquire(acquire) = &asked[0].request.ask else {
         panic!("a claim was made");
     };
@@ -272,10 +273,10 @@ fn what_is_not_said_to_be_hard_is_not_taken() {
     let mut said = bytes_of(&Client::None, &Ask::Force(taken("olga"))).to_vec();
     let hard = said.windows(3).position(|bytes| bytes == [0, 0x0e, 1]);
     said[hard.unwrap() + 2] = 0;
-    let (asked, mut out) = read(&mut edge(), &said);
+    let (asked, mut out) = read(&mut server(), &said);
     assert!(asked.is_empty());
-    let heard = words(&mut out);
-    let ServerMessage::Rejected(rejection) = &heard[0].word else {
+    let heard = messages(&mut out);
+    let ServerMessage::Rejected(rejection) = &heard[0].message else {
         panic!("it is refused");
     };
     assert_eq!(rejection.code, codes::BAD_VALUE.number);
@@ -339,9 +340,9 @@ proptest! {
         let holder = Bytes::from(holder);
         let delay_ms = delay_ms.into();
         let ask = Ask::Acquire(Acquire { wait_ms, holder, reentrant, delay_ms, priority, ..Acquire::of(parts, life) });
-        let mut edge = edge();
-        prove(&mut edge);
-        let (asked, _) = read(&mut edge, &bytes_of(&client, &ask));
+        let mut server = server();
+        prove(&mut server);
+        let (asked, _) = read(&mut server, &bytes_of(&client, &ask));
         prop_assert_eq!(&asked[0].request.ask, &ask);
         prop_assert_eq!(asked[0].request.client, client);
     }
@@ -358,7 +359,7 @@ proptest! {
         let session = session.filter(|id| *id != 0).map(SessionId::new);
         let proof = Proof { key, fence: Fence::new(fence), session, token: Token(token), bound: None };
         for ask in [Ask::Release { proof: proof.clone(), all }, Ask::Renew { proof, ttl_ms }] {
-            let (asked, _) = read(&mut edge(), &bytes_of(&Client::None, &ask));
+            let (asked, _) = read(&mut server(), &bytes_of(&Client::None, &ask));
             prop_assert_eq!(&asked[0].request.ask, &ask);
         }
     }

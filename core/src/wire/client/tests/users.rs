@@ -42,7 +42,7 @@ fn replies() -> Vec<(&'static str, Reply)> {
     let forbidden = Forbidden {
         user: "ci".into(),
         verb: Verb::Lock,
-        wish: DeniedTarget::Lock(path("billing/7")),
+        target: DeniedTarget::Lock(path("billing/7")),
         zone: "default".into(),
     };
     let unauthenticated = |why| failed(Failure::Unauthenticated(why));
@@ -62,9 +62,9 @@ fn replies() -> Vec<(&'static str, Reply)> {
 /// The server's answers to that.
 pub(super) fn answers() -> Vec<(&'static str, Bytes)> {
     let answer = |(name, reply): (&'static str, Reply)| {
-        let (mut edge, mut out) = (edge(), BytesMut::new());
-        let (asked, _) = read(&mut edge, &authenticate());
-        assert!(edge.reply(&config(), asked[0].number, &reply, &mut out));
+        let (mut server, mut out) = (server(), BytesMut::new());
+        let (asked, _) = read(&mut server, &authenticate());
+        assert!(server.reply(&config(), asked[0].number, &reply, &mut out));
         (name, out.freeze())
     };
     replies().into_iter().map(answer).collect()
@@ -72,12 +72,12 @@ pub(super) fn answers() -> Vec<(&'static str, Bytes)> {
 
 #[test]
 fn what_follows_an_api_key_is_asked_as_its_user() {
-    let (mut edge, mut said) = (edge(), BytesMut::new());
+    let (mut server, mut said) = (server(), BytesMut::new());
     let mut caller = ClientConnection::default();
     caller.ask(ID, &Client::None, &Ask::Servers, &mut said);
     said.extend_from_slice(&authenticate());
     caller.ask(ID, &Client::None, &Ask::Servers, &mut said);
-    let (asked, out) = read(&mut edge, &said);
+    let (asked, out) = read(&mut server, &said);
     assert!(out.is_empty());
     let key = Principal::Key(KeyHash::of(API_KEY));
     let found = asked.iter();
@@ -104,7 +104,7 @@ fn a_caller_says_its_api_key_before_all_else() {
     for _ in 0..2 {
         caller.ask(ID, &Client::None, &Ask::Servers, &mut said);
     }
-    let (asked, _) = read(&mut edge(), &said);
+    let (asked, _) = read(&mut server(), &said);
     let asks: Vec<_> = asked.iter().map(|asked| &asked.request.ask).collect();
     assert_eq!(asks, [&Ask::Me, &Ask::Servers, &Ask::Servers]);
     let key = Principal::Key(KeyHash::of(API_KEY));
@@ -128,17 +128,17 @@ fn only_an_answer_about_the_api_key_makes_a_client_known() {
         (unknown, true),
         (Failure::NoQuorum, true),
     ];
-    let (mut edge, mut caller) = (edge(), ClientConnection::default());
+    let (mut server, mut caller) = (server(), ClientConnection::default());
     let mut said = BytesMut::from(&authenticate()[..]);
     for _ in 1..cases.len() {
         caller.ask(ID, &Client::None, &Ask::Servers, &mut said);
     }
-    let (asked, _) = read(&mut edge, &said);
+    let (asked, _) = read(&mut server, &said);
     assert_eq!(asked.len(), cases.len());
     for (asked, (failure, is_anonymous)) in asked.iter().zip(cases) {
         let reply = failed(failure);
-        assert!(edge.reply(&config(), asked.number, &reply, &mut BytesMut::new()));
-        assert_eq!(edge.is_anonymous(), is_anonymous, "{reply:?}");
+        assert!(server.reply(&config(), asked.number, &reply, &mut BytesMut::new()));
+        assert_eq!(server.is_anonymous(), is_anonymous, "{reply:?}");
     }
 }
 
@@ -146,9 +146,9 @@ fn only_an_answer_about_the_api_key_makes_a_client_known() {
 fn a_key_is_missed() {
     let mut said = BytesMut::new();
     put_execute(&mut said, numbers::AUTHENTICATE);
-    let (asked, mut out) = read(&mut edge(), &said);
+    let (asked, mut out) = read(&mut server(), &said);
     assert!(asked.is_empty());
-    match &words(&mut out)[0].word {
+    match &messages(&mut out)[0].message {
         ServerMessage::Rejected(no) => assert_eq!(no.code, codes::MISSING.number),
         other => panic!("{other:?}"),
     }
@@ -157,11 +157,11 @@ fn a_key_is_missed() {
 #[test]
 fn a_client_is_told_its_user_or_why_authentication_failed() {
     let heard = answers().into_iter().map(|(name, bytes)| {
-        let mut heard = words(&mut BytesMut::from(&bytes[..]));
-        (name, heard.remove(0).word)
+        let mut heard = messages(&mut BytesMut::from(&bytes[..]));
+        (name, heard.remove(0).message)
     });
-    for ((name, word), (_, reply)) in heard.zip(replies()) {
-        match (word, reply) {
+    for ((name, message), (_, reply)) in heard.zip(replies()) {
+        match (message, reply) {
             (ServerMessage::Authenticated { user, slot }, _) => {
                 assert_eq!((&*user, slot), ("ci", Slot::new(99)));
             }
@@ -182,7 +182,7 @@ fn a_user_does_not_hear_from_the_protocol_which_zones_there_are() {
     let mut said = BytesMut::from(&authenticate()[..]);
     let mut caller = ClientConnection::default().in_zone("other");
     caller.ask(ID, &Client::None, &Ask::Acquire(acquire("a", 0)), &mut said);
-    let (asked, out) = read(&mut edge(), &said);
+    let (asked, out) = read(&mut server(), &said);
     assert!(out.is_empty());
     let zone = "other".into();
     let ask = Box::new(Ask::Acquire(acquire("a", 0)));
@@ -201,7 +201,7 @@ fn a_caller_says_on_whose_behalf_it_asks() {
     }
     put_text(&mut said, numbers::ON_BEHALF_OF, b"");
     caller.ask(ID, &Client::None, &Ask::Servers, &mut said);
-    let (asked, _) = read(&mut edge(), &said);
+    let (asked, _) = read(&mut server(), &said);
     let others: Vec<_> = asked
         .iter()
         .map(|asked| asked.request.on_behalf_of.as_deref())

@@ -57,13 +57,13 @@ fn samples() -> Vec<(&'static str, Ask, Reply)> {
 fn requests_and_replies_arrive_as_they_were_sent_in_golden_bytes() {
     let mut all = Vec::new();
     for (name, ask, reply) in samples() {
-        let (mut edge, request) = (edge(), requests::bytes_of(&Client::Key(ID), &ask));
-        let (asked, mut out) = read(&mut edge, &request);
+        let (mut server, request) = (server(), requests::bytes_of(&Client::Key(ID), &ask));
+        let (asked, mut out) = read(&mut server, &request);
         assert_eq!(asked[0].request.ask, ask, "{name}");
-        assert!(edge.reply(&config(), asked[0].number, &reply, &mut out));
+        assert!(server.reply(&config(), asked[0].number, &reply, &mut out));
         all.extend([(name, request), (name, out.clone().freeze())]);
-        let word = heard_as(reply, false);
-        assert_eq!(words(&mut out), [Heard { id: ID, word }], "{name}");
+        let message = heard_as(reply, false);
+        assert_eq!(messages(&mut out), [Heard { id: ID, message }], "{name}");
     }
     let golden = include_str!("../../../../../tests/vectors/client_work.txt");
     assert_golden(golden, all.into_iter());

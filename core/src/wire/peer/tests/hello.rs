@@ -98,7 +98,7 @@ fn founding_samples() -> [(&'static str, Body); 3] {
     let pairs = [(1, 0x1122), (2, 0x3344), (3, 0x5566)];
     let pair = |(node, incarnation)| (NodeId::new(node), Incarnation::new(incarnation));
     let founders = Founders::try_from(pairs.map(pair).to_vec()).unwrap();
-    let word = BootstrapMessage {
+    let message = BootstrapMessage {
         list: 0x0123_4567_89ab_cdef,
         ..founder()
     };
@@ -111,15 +111,15 @@ fn founding_samples() -> [(&'static str, Body); 3] {
         ),
     ];
     stages.map(|(name, stage)| {
-        let word = word.clone();
-        (name, Body::Founding(BootstrapMessage { stage, ..word }))
+        let message = message.clone();
+        (name, Body::Bootstrap(BootstrapMessage { stage, ..message }))
     })
 }
 
 /// What server 2 sends when it wants to found the cluster with servers 1 and 3.
 fn founder() -> BootstrapMessage {
-    let founding = Bootstrap::begin(config(7, 2, &[1, 2, 3]), None, Incarnation::new(102));
-    founding.unwrap().word(NodeId::new(1))
+    let bootstrap = Bootstrap::begin(config(7, 2, &[1, 2, 3]), None, Incarnation::new(102));
+    bootstrap.unwrap().message(NodeId::new(1))
 }
 
 #[test]
@@ -282,7 +282,7 @@ fn changes(changes: &[Change]) -> Config {
     Config::of(NodeId::new(1), shared).unwrap()
 }
 
-fn newcomer(role: Role) -> Change {
+fn joining(role: Role) -> Change {
     Change::Add(Member {
         node: NodeId::new(4),
         role,
@@ -293,7 +293,7 @@ fn newcomer(role: Role) -> Change {
 #[test]
 fn one_that_was_a_member_hears_that_it_is_not_any_more() {
     let node = NodeId::new(4);
-    let gone = changes(&[newcomer(Role::Observer), Change::Remove { node }]);
+    let gone = changes(&[joining(Role::Observer), Change::Remove { node }]);
     let mut door = handshake(1);
     door.update(gone);
     let four = changed(|hello| hello.node = node);
@@ -314,7 +314,7 @@ fn a_joining_server_connects_once_it_is_admitted() {
         approve: true,
         ttl_ms: 1000,
     };
-    let Change::Add(member) = newcomer(Role::Observer) else {
+    let Change::Add(member) = joining(Role::Observer) else {
         unreachable!("it adds")
     };
     let asked = [
@@ -340,7 +340,7 @@ fn a_joining_server_connects_once_it_is_admitted() {
 #[test]
 fn a_server_that_was_away_admits_a_member_that_only_the_others_know() {
     let mut door = handshake(1);
-    let newer = changes(&[newcomer(Role::Voter)]).shared().mark();
+    let newer = changes(&[joining(Role::Voter)]).shared().mark();
     let four = |incarnation| {
         changed(|hello| {
             hello.node = NodeId::new(4);
@@ -351,7 +351,7 @@ fn a_server_that_was_away_admits_a_member_that_only_the_others_know() {
     assert_eq!(door.admit(&four(4)), Ok(()));
     // Nothing about it is stored before it is known that there is such a member.
     assert_eq!(door.admit(&four(5)), Ok(()));
-    door.update(changes(&[newcomer(Role::Voter)]));
+    door.update(changes(&[joining(Role::Voter)]));
     assert_eq!(door.admit(&four(5)), Ok(()));
     let refused = door.admit(&four(4));
     assert!(

@@ -44,9 +44,9 @@ pub struct Servers {
 
 /// Sends a query, and takes the value out of the message that answers it.
 macro_rules! seen {
-    ($client:expr, $ask:expr, $word:ident) => {
-        match $client.call(Want::Ask($ask)).await?.word {
-            ServerMessage::$word(at, value) => Ok(Seen {
+    ($client:expr, $ask:expr, $message:ident) => {
+        match $client.call(Want::Ask($ask)).await?.message {
+            ServerMessage::$message(at, value) => Ok(Seen {
                 value,
                 slot: at.slot,
                 stamp: at.stamp,
@@ -161,8 +161,8 @@ impl Client {
     /// # Errors
     ///
     /// No server answered.
-    pub async fn history(&self, recall: EventQuery) -> Result<Seen<EventPage>, Error> {
-        self.past(Ask::Read(Query::Events(recall))).await
+    pub async fn history(&self, query: EventQuery) -> Result<Seen<EventPage>, Error> {
+        self.event_page(Ask::Read(Query::Events(query))).await
     }
 
     /// The past events of locks as one server knows them. See [`Self::inspect_stale`].
@@ -170,8 +170,8 @@ impl Client {
     /// # Errors
     ///
     /// No server answered.
-    pub async fn history_stale(&self, recall: EventQuery) -> Result<Seen<EventPage>, Error> {
-        self.past(Ask::Stale(Query::Events(recall))).await
+    pub async fn history_stale(&self, query: EventQuery) -> Result<Seen<EventPage>, Error> {
+        self.event_page(Ask::Stale(Query::Events(query))).await
     }
 
     /// Follows the events of locks after the given position, or from now on if `None`.
@@ -183,22 +183,22 @@ impl Client {
         let after = match after {
             Some(after) => after,
             None => {
-                let recall = EventQuery {
+                let query = EventQuery {
                     of: of.clone(),
                     after: None,
                     limit: 1,
                 };
-                self.history(recall).await?.value.upto
+                self.history(query).await?.value.upto
             }
         };
         Ok(Watching::new(self.inner(), of, after))
     }
 
-    pub(crate) async fn past(&self, ask: Ask) -> Result<Seen<EventPage>, Error> {
+    pub(crate) async fn event_page(&self, ask: Ask) -> Result<Seen<EventPage>, Error> {
         let is_stale = matches!(ask, Ask::Stale(_) | Ask::Watch(_));
-        match self.call(Want::Ask(ask)).await?.word {
-            ServerMessage::Events { past, slot, stamp } => Ok(Seen {
-                value: past,
+        match self.call(Want::Ask(ask)).await?.message {
+            ServerMessage::Events { page, slot, stamp } => Ok(Seen {
+                value: page,
                 slot,
                 stamp,
                 is_stale,
@@ -213,7 +213,7 @@ impl Client {
     ///
     /// No server answered.
     pub async fn servers(&self) -> Result<Servers, Error> {
-        match self.call(Want::Ask(Ask::Servers)).await?.word {
+        match self.call(Want::Ask(Ask::Servers)).await?.message {
             ServerMessage::Servers {
                 servers,
                 by,

@@ -14,11 +14,11 @@ use tenure_server::RootAccess;
 /// The variable with the API key, or with `@` and the name of a file that contains it.
 const API_KEY: &str = "TENURE_API_KEY";
 
-static WAY: OnceLock<Way> = OnceLock::new();
+static ACCESS: OnceLock<Access> = OnceLock::new();
 
 /// The cluster, and the identity of this process.
 #[derive(Debug, Default)]
-struct Way {
+struct Access {
     dialer: Dialer,
     is_root: bool,
     /// The identifiers of the cluster's certificate authorities: two during a rotation of the token
@@ -35,12 +35,12 @@ struct Way {
 /// token key. Otherwise it is the user of an API key, from the environment or from `tenure login`,
 /// if there is one. `said` has the addresses that the user gave.
 pub(crate) fn begin(root: Option<&Path>, said: &[String]) -> Result<(), Exit> {
-    let way = match root {
+    let access = match root {
         Some(root) => as_root(root)?,
         None => as_user(said)?,
     };
     // A process uses one cluster, so the first call counts.
-    drop(WAY.set(way));
+    drop(ACCESS.set(access));
     Ok(())
 }
 
@@ -48,28 +48,28 @@ pub(crate) fn begin(root: Option<&Path>, said: &[String]) -> Result<(), Exit> {
 pub(crate) fn begin_invited(invitation: &str) {
     let authority = invitation.get(32..).unwrap_or_default();
     if let Some(dialer) = Dialer::trusting(authority) {
-        drop(WAY.set(Way {
+        drop(ACCESS.set(Access {
             dialer,
             authorities: vec![authority.to_owned()],
-            ..Way::default()
+            ..Access::default()
         }));
     }
 }
 
-fn as_root(root: &Path) -> Result<Way, Exit> {
+fn as_root(root: &Path) -> Result<Access, Exit> {
     let about = Exit::about(Code::Config, format!("--root {}", root.display()));
     let opened = RootAccess::open(root).map_err(about)?;
     let members = opened.members.into_iter();
-    Ok(Way {
+    Ok(Access {
         endpoints: members.map(|member| member.client).collect(),
         dialer: opened.dialer,
         is_root: true,
         authorities: opened.authorities,
-        ..Way::default()
+        ..Access::default()
     })
 }
 
-fn as_user(said: &[String]) -> Result<Way, Exit> {
+fn as_user(said: &[String]) -> Result<Access, Exit> {
     let given = std::env::var(API_KEY).ok();
     let given = given.as_deref().map(bare).filter(|key| !key.is_empty());
     let file = given.and_then(|key| key.strip_prefix('@')).map(Path::new);
@@ -89,14 +89,14 @@ fn as_user(said: &[String]) -> Result<Way, Exit> {
             let is_for = |login: &Login, at: &String| !is_here(at) || login.endpoints.contains(at);
             match saved.filter(|login| said.iter().all(|at| is_for(login, at))) {
                 Some(login) => login,
-                None => return Ok(Way::default()),
+                None => return Ok(Access::default()),
             }
         }
     };
     let authority = login::cluster_of(&login.api_key).unwrap_or_default();
     let dialer = Dialer::trusting(authority);
     let dialer = dialer.ok_or_else(|| Exit::config(format!("{API_KEY}: {NO_API_KEY}")))?;
-    Ok(Way {
+    Ok(Access {
         dialer,
         is_root: false,
         authorities: vec![authority.to_owned()],
@@ -108,31 +108,32 @@ fn as_user(said: &[String]) -> Result<Way, Exit> {
 
 /// Whether this process is an operator with the token key.
 pub(crate) fn is_root() -> bool {
-    WAY.get().is_some_and(|way| way.is_root)
+    ACCESS.get().is_some_and(|access| access.is_root)
 }
 
 /// Whether this is the identifier of a certificate authority of the cluster.
 pub(crate) fn is_authority(id: &str) -> bool {
-    WAY.get()
-        .is_some_and(|way| way.authorities.iter().any(|known| known == id))
+    ACCESS
+        .get()
+        .is_some_and(|access| access.authorities.iter().any(|known| known == id))
 }
 
 /// The API key of this process for its next connection, if it has one.
 pub(crate) fn api_key() -> Option<String> {
-    let way = WAY.get()?;
-    let read = way.api_key_file.as_deref().map(api_key_in);
+    let access = ACCESS.get()?;
+    let read = access.api_key_file.as_deref().map(api_key_in);
     // A file that is being replaced may be away for a moment.
-    read.and_then(Result::ok).or_else(|| way.api_key.clone())
+    read.and_then(Result::ok).or_else(|| access.api_key.clone())
 }
 
 /// The options of a client that reaches the cluster in this way.
 pub(crate) fn of_client(options: Options) -> Options {
     let options = options.dialer(dialer().clone());
-    let Some(way) = WAY.get() else {
+    let Some(access) = ACCESS.get() else {
         return options;
     };
-    let options = options.api_key(way.api_key.clone().unwrap_or_default());
-    match &way.api_key_file {
+    let options = options.api_key(access.api_key.clone().unwrap_or_default());
+    match &access.api_key_file {
         Some(file) => options.api_key_file(file),
         None => options,
     }
@@ -140,7 +141,7 @@ pub(crate) fn of_client(options: Options) -> Options {
 
 /// The dialer for all connections of this process.
 pub(crate) fn dialer() -> &'static Dialer {
-    WAY.get().map_or(&Dialer::PLAIN, |way| &way.dialer)
+    ACCESS.get().map_or(&Dialer::PLAIN, |access| &access.dialer)
 }
 
 /// The addresses of the servers for native clients: those that the user gave, or else the known
@@ -149,7 +150,7 @@ pub(crate) fn endpoints(said: &[String]) -> Vec<String> {
     if !said.is_empty() {
         return said.to_vec();
     }
-    match WAY.get().map(|way| &way.endpoints) {
+    match ACCESS.get().map(|access| &access.endpoints) {
         Some(known) if !known.is_empty() => known.clone(),
         Some(_) | None => DEFAULT_ENDPOINTS.split(',').map(str::to_owned).collect(),
     }

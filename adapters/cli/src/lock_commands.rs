@@ -1,5 +1,6 @@
 //! The commands `acquire`, `release`, `explain`, `show` and `ls`.
 
+use crate::access;
 use crate::args::{
     AcquireArgs, ClaimArgs, Explain, GrantProofArgs, Ls, Output, ReleaseArgs, Service, Show, Ttl,
 };
@@ -11,7 +12,6 @@ use crate::print;
 use crate::shown;
 use crate::table::TablePrinter;
 use crate::user;
-use crate::way;
 use bytes::Bytes;
 use std::io::IsTerminal as _;
 use std::time::Duration;
@@ -47,7 +47,7 @@ pub(crate) fn options(service: &Service, key: Option<&PrivateKey>) -> Options {
         .refusals(service.patience.unwrap_or(REFUSALS))
         .zone(service.zone.clone())
         .trace(TraceId::of_traceparent(&said).unwrap_or_default());
-    let options = way::of_client(options);
+    let options = access::of_client(options);
     match key {
         Some(key) => options.key(key.clone()),
         None => options,
