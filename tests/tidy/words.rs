@@ -21,8 +21,12 @@ const NO_ACTORS: [&str; 4] = ["who", "whom", "stranger", "strangers"];
 /// Files whose text is frozen: programs for a released client, and the narration of transcripts.
 const FROZEN_FILES: [&str; 2] = ["tests/released/program.rs", "sim/src/scripts"];
 
-/// Texts that are in the golden vectors.
-const FROZEN_TEXTS: [&str; 2] = ["its turn came and nobody asked", "place_of_nobody"];
+/// Texts that are in the golden vectors, or in the hashed lines of a mutant.
+const FROZEN_TEXTS: [&str; 3] = [
+    "its turn came and nobody asked",
+    "place_of_nobody",
+    "everybody_has_all",
+];
 
 fn words(text: &str) -> impl Iterator<Item = String> {
     text.split(|c: char| !c.is_alphanumeric())
