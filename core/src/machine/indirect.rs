@@ -20,7 +20,7 @@ use super::hold::Wanted;
 use super::key::{Key, KeyKind, LIMITS_NAME, TOLERATES_NAME, Value, is_counter};
 use super::parts::{Part, Parts};
 use super::queue_key::QueueKey;
-use super::state::{Outcome, QueueEntry, Ticket, TicketAction, WaitQueue};
+use super::state::{Lock, Outcome, QueueEntry, Ticket, TicketAction, WaitQueue};
 use super::table::Ref;
 use super::work_queue::Take;
 use super::{Machine, Origin};
@@ -29,9 +29,6 @@ use crate::ids::ZoneId;
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
-
-/// The number of channels that a search passes for the time in which a key is freed or granted.
-const PASSED_FOR_A_KEY: usize = 16;
 
 /// The locks of an indirect claim, as things are.
 #[derive(Debug)]
@@ -155,9 +152,14 @@ impl Machine {
             return Err(self.limit_full(zone, queue_key, small));
         }
         for part in asked.iter() {
-            let lock = self.locks.named(zone, part.key.as_bytes());
-            lock.map_or(Ok(()), |lock| self.check_sharing(lock, part.mode))?;
-            parts.push(part.clone());
+            let mut part = part.clone();
+            if let Some(lock) = self.locks.named(zone, part.key.as_bytes()) {
+                if stands.is_some() {
+                    part.mode = self.resized(lock, part.mode);
+                }
+                self.check_sharing(lock, part.mode)?;
+            }
+            parts.push(part);
         }
         let is_blocked = |part: &&Part| !self.is_free_for(zone, queue_key, part);
         let present = parts
@@ -168,6 +170,18 @@ impl Machine {
             Some(part) => Resolved::Blocked(part.clone()),
             None => Resolved::free(parts, None),
         })
+    }
+
+    /// The mode of a waiting claim with the present capacity of its lock, if its permits fit that.
+    fn resized(&self, lock: Ref<Lock>, mode: Mode) -> Mode {
+        let lock = self.locks.at(lock);
+        let capacity = self.locks.capacity(lock);
+        match (mode, capacity.filter(|_| self.queues.is_used(lock))) {
+            (Mode::Permits { n, .. }, Some(capacity)) if n <= capacity => {
+                Mode::Permits { n, capacity }
+            }
+            _ => mode,
+        }
     }
 
     /// Decides whether a new indirect claim is served at once, waits, or is refused.
@@ -318,7 +332,6 @@ impl Machine {
         }
         let (zone, mut passed) = (self.tickets.at(at).zone, 0);
         let resolved = self.resolve_ticket((self.tickets.at(at), asked), &mut passed);
-        self.spend(passed / PASSED_FOR_A_KEY);
         self.budget.spend_channels(passed);
         let (parts, turn) = match resolved {
             Ok(Resolved::Free { parts, turn }) => (parts, turn),
@@ -327,6 +340,10 @@ impl Machine {
         };
         if self.shared.access(zone) == Access::Frozen {
             return self.end_ticket(at, Refusal::ZoneClosed, events);
+        }
+        if let Some(workers) = self.earlier_worker(at, &parts) {
+            self.woken.push_front(self.queues.at(queue).lock);
+            return self.woken.push_front(workers);
         }
         // The claim counts as one lock already.
         let exceeded = (parts.len() > 1).then(|| self.exceeded(zone, parts.len() - 1, true));
