@@ -21,8 +21,8 @@ use core::cmp::Ordering;
 pub use event_query::{EventQuery, Scope, event_page};
 pub use order::Order;
 pub use session_query::{
-    SessionContents, SessionPage, SessionQuery, TicketPage, TicketQuery, belongings, sessions,
-    waiting,
+    SessionContents, SessionPage, SessionQuery, TicketPage, TicketQuery, session_contents,
+    sessions, waiting,
 };
 pub use work::{ItemQuery, LimitQuery, Paging, RowPage, items, limits, queues};
 
@@ -139,7 +139,7 @@ fn first_of<'a>(
     let mut first = BinaryHeap::with_capacity(limit + 2);
     for lock in all {
         let key = lock.key();
-        let waiting = match order.is_of_lines() {
+        let waiting = match order.is_by_queue_length() {
             true => lock.waiting(),
             false => 0,
         };
@@ -216,11 +216,11 @@ struct Ranked<'a> {
 
 impl Ord for Ranked<'_> {
     fn cmp(&self, other: &Self) -> Ordering {
-        let lines = match self.order.is_of_lines() {
+        let by_length = match self.order.is_by_queue_length() {
             true => other.waiting.cmp(&self.waiting),
             false => Ordering::Equal,
         };
-        lines.then_with(|| self.order.compare(self.key, other.key))
+        by_length.then_with(|| self.order.compare(self.key, other.key))
     }
 }
 

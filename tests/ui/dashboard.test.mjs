@@ -282,12 +282,12 @@ test("all of it works through nginx, set up as the manual says", { skip: !proces
   const headers = { authorization: `Bearer ${await server.tenure("user", "add", "proxied", "--allow", "admin")}` };
   const ask = (path, options) => fetch(`${nginx.base}/v1/locks/${path}`, { method: "POST", headers, ...options });
   const page = await openPage(browser, nginx, "events", { extraHTTPHeaders: headers });
-  const { lock } = await (await ask("a%2F..%2Fb%5Cc?holder=somebody")).json();
+  const { lock } = await (await ask("a%2F..%2Fb%5Cc?holder=alice")).json();
   assert.equal(lock, "a/../b\\c", "the name is as it was sent");
   // An event that is kept back does not come before the page asks for it itself.
   await page.getByRole("link", { name: lock }).waitFor({ timeout: 10_000 });
   await page.context().close();
-  // Who hangs up is gone for the server, too.
+  // A client that hangs up is gone for the server, too.
   const state = () => server.ask("GET", "/v1/locks/behind");
   const [holder, waiter] = [new AbortController(), new AbortController()];
   const held = await ask("behind?ttl=connection", { signal: holder.signal });

@@ -3,7 +3,7 @@
 use crate::error::Error;
 use crate::guard::Guard;
 use crate::handle::Client;
-use crate::questions::Seen;
+use crate::queries::Seen;
 use bytes::Bytes;
 use std::time::Duration;
 use tenure_core::client::{Failed, Want};
@@ -221,7 +221,7 @@ impl LockRequest {
     pub(crate) async fn granted(self) -> Result<(Guard, Option<Box<ItemView>>), Error> {
         let (client, renew) = (self.client.clone(), self.renew);
         let acquire = self.claim()?;
-        let place = client.place_for_guard()?;
+        let place = client.permit_for_guard()?;
         let mut reply = client.call(Want::Acquire { acquire, renew }).await?;
         let (
             ServerMessage::Decided {
@@ -231,7 +231,7 @@ impl LockRequest {
                 item,
             },
             Some(news),
-        ) = (reply.word, reply.news.pop())
+        ) = (reply.message, reply.news.pop())
         else {
             return Err(Error::Confused);
         };

@@ -32,7 +32,7 @@ const PEERS: &str = "peers";
 pub(crate) fn load(dir: &Path, genesis: &Shared) -> Option<Shared> {
     let found = last(dir)?;
     let is_ours = found.cluster() == genesis.cluster();
-    (is_ours && found.judge(genesis.mark()) == ConfigRelation::Behind).then_some(found)
+    (is_ours && found.relation_of(genesis.mark()) == ConfigRelation::Behind).then_some(found)
 }
 
 /// The latest known configuration in this data directory.
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn who_was_let_in_is_known_at_the_next_start_or_there_is_none() {
+    fn admitted_members_are_known_at_the_next_start_or_the_start_fails() {
         let folder = tempfile::tempdir().expect("there is room");
         let dir = folder.path();
         assert!(load_peers(dir).expect("no peer was").is_empty());

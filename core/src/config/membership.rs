@@ -179,7 +179,7 @@ impl Shared {
     }
 
     /// New members that wait for a vote. They first need the state that the others have.
-    pub fn newcomers(&self) -> impl Iterator<Item = NodeId> + '_ {
+    pub fn joining(&self) -> impl Iterator<Item = NodeId> + '_ {
         let wants_vote = |member: &&Member| {
             let wanted =
                 matches!(member.next, Some(PlannedRole::Become(role)) if role != Role::Observer);
@@ -193,7 +193,7 @@ impl Shared {
     /// would be drained. Then a member that is to leave waits for the new member that makes it
     /// dispensable.
     pub fn next_membership(&self, at: Slot, ready: impl Fn(NodeId) -> bool) -> Option<Membership> {
-        let arrives = |node| ready(node) && self.newcomers().any(|newcomer| newcomer == node);
+        let arrives = |node| ready(node) && self.joining().any(|joining| joining == node);
         let role = |member: &Member| match member.next {
             Some(PlannedRole::Become(role)) if member.votes() || arrives(member.node) => Some(role),
             Some(PlannedRole::Leave) => None,
@@ -271,7 +271,7 @@ impl Shared {
     pub(super) fn put_role(&mut self, node: NodeId, role: Role) -> Result<(), ChangeConflict> {
         let member = self.member_mut(node)?;
         member.next = (member.role != role).then_some(PlannedRole::Become(role));
-        self.keep_who_waits_in_vain();
+        self.keep_members_without_replacement();
         self.check_future()
     }
 
@@ -348,12 +348,12 @@ impl Shared {
         let members = core::mem::take(&mut self.members).into_iter();
         let (gone, stay): (Vec<Member>, Vec<Member>) = members.partition(|member| goes(member));
         self.members = stay;
-        self.keep_who_waits_in_vain();
+        self.keep_members_without_replacement();
         self.leaving.extend(gone.into_iter().filter(Member::votes));
     }
 
     /// Keeps a member that was to leave for a new one, if the new one will never vote.
-    fn keep_who_waits_in_vain(&mut self) {
+    fn keep_members_without_replacement(&mut self) {
         let counts = |member: &&Member| match member.next {
             Some(PlannedRole::Become(role) | PlannedRole::Ask(role)) => role != Role::Observer,
             Some(PlannedRole::Leave | PlannedRole::MakeRoomFor(_)) | None => member.votes(),

@@ -35,7 +35,7 @@ struct Batch {
 #[derive(Debug, Default)]
 pub(super) struct Reads {
     /// The number of the last batch. Each start has numbers of its own (see
-    /// [`Boot::first_question`]), so that an answer to a batch of an earlier start never matches
+    /// [`Boot::first_query_number`]), so that an answer to a batch of an earlier start never matches
     /// (etcd #21399).
     nonce: u64,
     fresh: Vec<PendingQuery>,
@@ -51,7 +51,7 @@ pub(super) struct Reads {
 impl Reads {
     pub(super) fn new(boot: Boot) -> Self {
         Self {
-            nonce: boot.first_question(),
+            nonce: boot.first_query_number(),
             patience: FORWARD_RETRY,
             ..Self::default()
         }
@@ -202,26 +202,26 @@ impl Node {
             }
             Query::Verify(verify) => self.verify((zone, sight), verify, stamp),
             Query::Position { ticket } => {
-                let place = self.machine.place_view(zone, *ticket, stamp);
+                let place = self.machine.position_view(zone, *ticket, stamp);
                 let place = place.filter(|_| !self.hides(by, *ticket));
                 Reply::Position { place, slot, stamp }
             }
             Query::Explain(command) => Reply::DryRun {
-                forecast: self.foresee(command, sight),
+                outcome: self.foresee(command, sight),
                 slot,
                 stamp,
             },
-            Query::Sessions(roster) => Reply::Sessions {
-                page: query::sessions(&self.machine, zone, roster, sight, stamp),
+            Query::Sessions(query) => Reply::Sessions {
+                page: query::sessions(&self.machine, zone, query, sight, stamp),
                 slot,
             },
             Query::SessionContents { session, after } => {
                 let whose = (zone, *session);
-                let belongings = query::belongings(&self.machine, whose, *after, stamp);
-                let grants = belongings.iter().flat_map(|of| &of.grants);
+                let contents = query::session_contents(&self.machine, whose, *after, stamp);
+                let grants = contents.iter().flat_map(|of| &of.grants);
                 Reply::SessionContents {
                     tokens: grants.map(|grant| self.proofs.of_grant(grant)).collect(),
-                    belongings,
+                    contents,
                     slot,
                 }
             }
@@ -241,8 +241,8 @@ impl Node {
                 let page = query::queues(&self.machine, (zone, paging), sight, stamp);
                 Reply::Queues { page, slot, stamp }
             }
-            Query::Events(recall) => Reply::Events {
-                past: query::event_page(&self.machine, zone, recall, sight),
+            Query::Events(query) => Reply::Events {
+                page: query::event_page(&self.machine, zone, query, sight),
                 slot,
                 stamp,
             },
@@ -278,11 +278,11 @@ impl Node {
     }
 
     fn foresee(&self, command: &Command, sight: &Reach<'_>) -> DryRun {
-        let mut forecast = self.machine.forecast(command);
-        if let DryRun::Fail(refusal) = &mut forecast {
+        let mut outcome = self.machine.dry_run(command);
+        if let DryRun::Fail(refusal) = &mut outcome {
             leave_out_others(refusal, sight);
         }
-        forecast
+        outcome
     }
 
     pub(super) fn tick_reads(&mut self) {

@@ -291,15 +291,15 @@ fn garbage_and_a_declared_length_of_4_gib_close_the_connection() {
 }
 
 #[test]
-fn a_stranger_hears_why_he_is_refused() {
+fn a_foreign_server_is_told_why_it_is_refused() {
     test(async {
         let (servers, addresses) = three().await;
         servers[0].wait_for("2 up", 1).await;
         let config = config(2, 7, &addresses);
         let handshake = PeerHandshake::new(config, Incarnation::new(5), Boot::new(1));
         let hello = Body::Hello(handshake.hello(NodeId::new(1)));
-        let word = peer::encode(&handshake.header(), &hello).to_bytes();
-        let mut heard = says(&addresses[0], &word).await;
+        let message = peer::encode(&handshake.header(), &hello).to_bytes();
+        let mut heard = says(&addresses[0], &message).await;
         let frame = peer::decode(&mut heard).expect("it is a frame");
         let refused = Body::Refused(HelloRefusal::Cluster {
             expected: ClusterId([1; 16]),
@@ -312,7 +312,7 @@ fn a_stranger_hears_why_he_is_refused() {
 /// A server that refuses another one is not refused by it. So a foreign connection must not count
 /// as a second wrong member.
 #[test]
-fn a_stranger_and_one_wrong_member_do_not_stop_a_server() {
+fn a_foreign_server_and_one_wrong_member_do_not_stop_a_server() {
     test(async {
         let (mut listeners, mut addresses) = (Vec::new(), Vec::new());
         for _ in 0..3 {
@@ -330,9 +330,9 @@ fn a_stranger_and_one_wrong_member_do_not_stop_a_server() {
         let three = start(&config(3, 1, &addresses), next(), 103);
         three.wait_for("2 up", 1).await;
         let hello = Body::Hello(handshake.hello(NodeId::new(3)));
-        let word = peer::encode(&handshake.header(), &hello).to_bytes();
+        let message = peer::encode(&handshake.header(), &hello).to_bytes();
         assert!(
-            !says(&addresses[2], &word).await.is_empty(),
+            !says(&addresses[2], &message).await.is_empty(),
             "it is told why"
         );
         // Server 2 also connected to member 1. Both keep running.
@@ -366,7 +366,7 @@ fn observer(node: u64, address: &str) -> Change {
 }
 
 #[test]
-fn a_newcomer_is_let_in_when_the_others_know_it_and_out_when_it_is_removed() {
+fn a_joining_server_is_admitted_once_known_and_refused_once_removed() {
     test(async {
         let (listener_1, address_1) = listen().await;
         let (listener_2, address_2) = listen().await;

@@ -56,7 +56,7 @@ fn voters(shared: &Shared) -> Vec<u64> {
 }
 
 #[test]
-fn a_newcomer_learns_before_it_counts() {
+fn a_joining_server_learns_before_it_counts() {
     let shared = changed(&cluster(1), &add(2, Role::Voter)).unwrap();
     assert_eq!(voters(&shared), [1]);
     assert_eq!(turned(&shared, &[]), None, "no newcomer is ready");
@@ -73,7 +73,7 @@ fn one_that_is_not_ready_does_not_hold_up_another() {
     let shared = changed(&shared, &add(5, Role::Voter)).unwrap();
     let grown = turned(&shared, &[5]).unwrap();
     assert_eq!(voters(&grown), [1, 2, 3, 5]);
-    assert_eq!(grown.newcomers().collect::<Vec<_>>(), [node(4)]);
+    assert_eq!(grown.joining().collect::<Vec<_>>(), [node(4)]);
 }
 
 fn drain(number: u64) -> Change {
@@ -83,7 +83,7 @@ fn drain(number: u64) -> Change {
 
 /// Otherwise a change would leave only drained voters, until the new member votes.
 #[test]
-fn who_leaves_waits_for_a_newcomer_if_all_the_others_drain() {
+fn a_leaving_member_waits_for_a_joining_one_if_all_the_others_drain() {
     let drained = changed(&cluster(2), &drain(1)).unwrap();
     let leave = Change::Remove { node: node(2) };
     let to_vote_only = Change::Role {
@@ -135,7 +135,7 @@ fn a_replaced_member_votes_until_the_new_one_does() {
 }
 
 #[test]
-fn a_newcomer_that_never_came_is_replaced_too() {
+fn a_joining_server_that_never_came_is_replaced_too() {
     let first = Change::Replace {
         old: node(3),
         new: member(4, Role::Voter),
@@ -250,7 +250,7 @@ fn an_invitation_is_used_once_and_in_time() {
     );
     let invited = changed(&cluster(1), &invite(false)).unwrap();
     let joined = changed(&invited, &join(2)).unwrap();
-    assert_eq!(joined.newcomers().collect::<Vec<_>>(), [node(2)]);
+    assert_eq!(joined.joining().collect::<Vec<_>>(), [node(2)]);
     assert_eq!(changed(&joined, &join(3)), Err(ChangeConflict::NotInvited));
     let late = ClusterTime::from_nanos(2_000_000);
     let now = invited.mark().change;

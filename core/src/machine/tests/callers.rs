@@ -3,7 +3,7 @@
 
 use super::convert::convert;
 use super::*;
-use crate::limits::{ANSWER_MS, PLACE_KEPT};
+use crate::limits::{ANSWER_MS, POSITION_KEPT};
 
 const WAIT_MS: u64 = 600_000;
 
@@ -74,7 +74,7 @@ fn a_claim_with_a_key_keeps_its_position_for_a_while_and_no_lock_waits_for_it() 
     assert_eq!(world.queue(), [gone, living]);
     world.left(gone, false);
     assert_eq!(world.free(alice), [Event::Offered { ticket: living }]);
-    let kept = u64::try_from(PLACE_KEPT.as_millis()).unwrap();
+    let kept = u64::try_from(POSITION_KEPT.as_millis()).unwrap();
     let confirm = || Operation::Confirm { ticket: living };
     let (answer, _) = world.told(Client::None, confirm());
     let offered = Answer::Offered { ticket: living };
@@ -87,7 +87,7 @@ fn a_claim_with_a_key_keeps_its_position_for_a_while_and_no_lock_waits_for_it() 
 }
 
 #[test]
-fn a_late_word_that_a_caller_left_does_not_end_a_later_request() {
+fn a_late_report_that_a_caller_left_does_not_end_a_later_request() {
     let (mut world, _) = held();
     let ticket = world.waits(key(1));
     let earlier = world.seq;
@@ -191,7 +191,7 @@ fn a_client_that_was_told_to_come_back_keeps_its_claim_until_its_wait_ends() {
 /// Two clients of the same claim left. The log first gets the report of the one that does not come
 /// back.
 #[test]
-fn a_late_word_that_a_client_comes_back_keeps_its_claim_until_its_wait_ends() {
+fn a_late_report_that_a_client_comes_back_keeps_its_claim_until_its_wait_ends() {
     let (mut world, alice) = held();
     let ticket = world.waits(key(1));
     assert_eq!(world.left(ticket, false), [Event::PassedOver { ticket }]);
@@ -282,7 +282,7 @@ fn a_conversion_stands_before_others_though_its_caller_left() {
 /// share the lock again after a while.
 #[test]
 fn a_conversion_is_kept_for_a_while_for_a_server_that_hangs() {
-    let kept = u64::try_from(PLACE_KEPT.as_millis()).unwrap();
+    let kept = u64::try_from(POSITION_KEPT.as_millis()).unwrap();
     for is_dead in [false, true] {
         let mut world = World::new();
         let shared = || acquire("a", Shared, Life::Static, 0);
@@ -347,7 +347,7 @@ fn a_claim_whose_server_forgot_its_offer_ends() {
     world.ask(Client::None, acquire("b", Exclusive, Life::Static, 0));
     let passed = Event::PassedOver { ticket: named };
     assert_eq!(world.pass(ANSWER_MS), [cancelled(nameless), passed]);
-    let kept = u64::try_from(PLACE_KEPT.as_millis()).unwrap();
+    let kept = u64::try_from(POSITION_KEPT.as_millis()).unwrap();
     assert_eq!(world.pass(kept - 1), []);
     assert_eq!(world.pass(1), [cancelled(named)]);
 }
@@ -368,7 +368,7 @@ fn a_request_that_comes_as_the_offer_runs_out_keeps_its_claim() {
 /// The session waits behind other claims. When one of them returns to its position, the session
 /// must not come to wait for itself.
 #[test]
-fn a_claim_that_comes_back_closes_no_circle() {
+fn a_claim_that_comes_back_closes_no_cycle() {
     let mut world = World::new();
     let free = world
         .granted(Client::None, acquire("b", Exclusive, Life::Static, 0))

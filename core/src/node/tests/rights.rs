@@ -296,7 +296,7 @@ fn kinds(asks: &[Ask]) -> usize {
 }
 
 #[test]
-fn every_command_is_allowed_to_those_who_have_the_right_and_to_no_others() {
+fn every_command_is_allowed_exactly_to_users_with_the_right() {
     let mut world = world();
     assert_eq!(kinds(&samples("deploy/prod")), 51, "each command is tried");
     for lock in ["deploy/prod", "billing/7"] {
@@ -337,12 +337,12 @@ fn only_the_clusters_secret_lets_servers_in() {
     world.run(MS * 20);
     assert!(matches!(world.answer(tag), Answer::Configured { .. }));
     let shared = world.nodes[&1].view().machine.shared();
-    let by = shared.history().next_back().map(|past| &*past.by);
-    assert_eq!(by, Some("root"), "the history names who did it");
+    let by = shared.history().next_back().map(|change| &*change.by);
+    assert_eq!(by, Some("root"), "the history names the user");
 }
 
 #[test]
-fn a_refusal_says_who_was_refused_what_and_how_to_allow_it() {
+fn a_refusal_names_the_user_the_operation_and_how_to_allow_it() {
     let mut world = world();
     let said = |reply: Reply| match reply {
         Reply::Failed(failure) => alloc::format!("{failure}"),
@@ -352,12 +352,12 @@ fn a_refusal_says_who_was_refused_what_and_how_to_allow_it() {
     let told = "user lock may not lock billing/7 in zone default; an admin can allow it: \
                 tenure user allow 'lock' 'lock billing/7'";
     assert_eq!(refused, told);
-    let unknown = said(ask_as(&mut world, "nobody", acquire("a", 0)));
+    let unknown = said(ask_as(&mut world, "unknown", acquire("a", 0)));
     assert!(unknown.starts_with("unknown API key"), "{unknown}");
     world.principal = Principal::Anonymous;
     let tag = world.ask(1, Client::None, Ask::Servers);
-    let nobody = said(world.reply(tag).unwrap().clone());
-    assert!(nobody.starts_with("not authenticated"), "{nobody}");
+    let anonymous = said(world.reply(tag).unwrap().clone());
+    assert!(anonymous.starts_with("not authenticated"), "{anonymous}");
 }
 
 /// A claim on a lock that users may see, and on one that they may not see.
@@ -399,12 +399,12 @@ fn answers_leave_out_the_locks_that_a_user_may_not_see() {
     let listed = shown(&mut world, Query::List(listing));
     assert!(matches!(listed, Reply::Locks { page, .. } if page.locks.len() == 1 && !page.more));
     let (prefix, selector) = (Bytes::new(), None);
-    let recall = EventQuery {
+    let query = EventQuery {
         of: Scope::Locks { prefix, selector },
         ..past_of("a")
     };
-    let past = shown(&mut world, Query::Events(recall));
-    assert!(matches!(past, Reply::Events { past, .. } if past.transitions.len() == 1));
+    let page = shown(&mut world, Query::Events(query));
+    assert!(matches!(page, Reply::Events { page, .. } if page.transitions.len() == 1));
     // The user may not take the claim either, because it has another lock that the request does not
     // name.
     let force = Force {
@@ -525,11 +525,11 @@ fn a_right_that_is_taken_back_counts_at_once() {
         }
     ));
     world.run(MS * 1_100);
-    let Some(Reply::Events { past, .. }) = world.reply(watched) else {
+    let Some(Reply::Events { page, .. }) = world.reply(watched) else {
         panic!("{:?}", world.reply(watched));
     };
     assert!(
-        past.transitions.is_empty(),
+        page.transitions.is_empty(),
         "it heard nothing of the release"
     );
     configure(&mut world, Change::RemoveUser(user));

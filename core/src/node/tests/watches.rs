@@ -27,15 +27,15 @@ fn watch(of: Scope, after: Option<EventId>) -> Ask {
     })
 }
 
-fn past(world: &World, tag: Tag) -> &EventPage {
+fn page(world: &World, tag: Tag) -> &EventPage {
     match world.reply(tag) {
-        Some(Reply::Events { past, .. }) => past,
+        Some(Reply::Events { page, .. }) => page,
         other => panic!("no past: {other:?}"),
     }
 }
 
 fn heard(world: &World, tag: Tag) -> Vec<(String, What)> {
-    let transitions = past(world, tag).transitions.iter();
+    let transitions = page(world, tag).transitions.iter();
     let heard = transitions.map(|one| (one.key.path().unwrap(), one.what));
     heard.collect()
 }
@@ -54,7 +54,7 @@ fn world() -> (World, u64, u64) {
 }
 
 #[test]
-fn who_watches_a_lock_hears_at_once_what_happens_to_it_and_to_no_other() {
+fn a_watcher_of_a_lock_gets_its_events_at_once_and_no_others() {
     let (mut world, leader, other) = world();
     let tag = world.ask(other, Client::None, watch(lock("a"), None));
     world.ask(leader, Client::None, acquire("b", 0));
@@ -80,7 +80,7 @@ fn stands(world: &World, tag: Tag) -> Option<u64> {
 }
 
 #[test]
-fn who_waits_hears_when_the_line_moves() {
+fn a_waiter_is_notified_when_the_queue_moves() {
     let (mut world, leader, other) = world();
     world.ask(leader, Client::None, acquire("a", 0));
     let waits: Vec<_> = (0..3)
@@ -120,14 +120,14 @@ fn who_waits_hears_when_the_line_moves() {
 }
 
 #[test]
-fn who_watches_all_hears_soon_and_goes_on_at_another_server() {
+fn a_watcher_of_all_locks_gets_events_soon_and_resumes_at_another_server() {
     let (mut world, leader, other) = world();
     let tag = world.ask(other, Client::None, watch(all(), None));
     for path in ["a", "b"] {
         world.ask(leader, Client::None, acquire(path, 0));
     }
     world.run(WATCH_PAUSE * 3);
-    let first = past(&world, tag).upto;
+    let first = page(&world, tag).upto;
     assert_eq!(heard(&world, tag), [granted("a"), granted("b")]);
     world.ask(leader, Client::None, acquire("c", 0));
     let tag = world.ask(leader, Client::None, watch(all(), Some(first)));
@@ -135,7 +135,7 @@ fn who_watches_all_hears_soon_and_goes_on_at_another_server() {
 }
 
 #[test]
-fn who_watches_some_is_looked_for_until_something_happens_to_these() {
+fn a_watch_of_a_prefix_waits_until_one_of_its_locks_has_an_event() {
     let (mut world, leader, other) = world();
     let some = Scope::Locks {
         prefix: machine::key::path_prefix("b"),
@@ -160,10 +160,10 @@ fn a_wait_in_which_nothing_happens_ends_and_the_next_begins_there() {
         assert_eq!(world.reply(tag), None, "{:?}", world.now.since(began));
         world.run(MS);
         assert_eq!(heard(&world, tag), []);
-        let after = past(&world, tag).upto;
+        let after = page(&world, tag).upto;
         world.ask(leader, Client::None, acquire("a", 0));
         let tag = world.ask(leader, Client::None, watch(of, Some(after)));
-        let what = past(&world, tag).transitions[0].what;
+        let what = page(&world, tag).transitions[0].what;
         assert_eq!(what, What::Granted);
         world.run(Duration::from_secs(11)); // until it expired
     }
@@ -171,7 +171,7 @@ fn a_wait_in_which_nothing_happens_ends_and_the_next_begins_there() {
 
 /// Otherwise the server would report that nothing happens for as long as it is cut off.
 #[test]
-fn a_server_without_a_leader_sends_who_watches_to_others() {
+fn a_server_without_a_leader_sends_watchers_to_other_servers() {
     let (mut world, leader, other) = world();
     let tag = world.ask(other, Client::None, watch(all(), None));
     world.isolate(other);
@@ -184,7 +184,7 @@ fn a_server_without_a_leader_sends_who_watches_to_others() {
 }
 
 #[test]
-fn who_hangs_up_leaves_nothing_behind_and_one_too_many_is_refused() {
+fn a_watcher_that_hangs_up_leaves_nothing_behind_and_one_too_many_is_refused() {
     let mut limits = Limits::default();
     limits.queues.watches = 2;
     let mut world = World::limited(3, None, limits);
@@ -206,7 +206,7 @@ fn who_hangs_up_leaves_nothing_behind_and_one_too_many_is_refused() {
 
 /// One entry may contain more events than a server remembers.
 #[test]
-fn who_watches_one_lock_hears_that_he_may_have_missed_something() {
+fn a_watcher_of_one_lock_is_told_that_it_may_have_missed_events() {
     let mut limits = Limits::default();
     limits.machine.history = 1;
     let mut world = World::limited(3, None, limits);
@@ -232,7 +232,7 @@ fn who_watches_one_lock_hears_that_he_may_have_missed_something() {
         Ask::Acquire(Acquire { parts, ..claim }),
     );
     world.run(MS);
-    assert!(past(&world, tag).is_cut);
+    assert!(page(&world, tag).is_cut);
     assert_eq!(heard(&world, tag), []);
 }
 
@@ -255,6 +255,6 @@ fn a_server_that_does_not_know_what_was_before_says_so() {
         limit: 10,
     }));
     let tag = world.ask(leader, Client::None, ask);
-    assert!(past(&world, tag).is_cut);
+    assert!(page(&world, tag).is_cut);
     assert_eq!(heard(&world, tag), [granted("b"), granted("c")]);
 }

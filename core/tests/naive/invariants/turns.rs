@@ -58,7 +58,7 @@ impl Ledger {
         last.map(|waiting| waiting.came.at)
     }
 
-    pub(super) fn a_line_has_its_order(&self, zone: ZoneId, lock: &LockView) -> Checked {
+    pub(super) fn a_queue_has_its_order(&self, zone: ZoneId, lock: &LockView) -> Checked {
         let line = lock.waiters.iter().map(|waiter| {
             let mut all = self.waiting.iter();
             let one = all.find(|one| one.zone == zone && one.id == waiter.ticket);
@@ -99,7 +99,7 @@ impl Ledger {
     /// Checks that only claims with a right to it went ahead of a waiting claim: those with a
     /// higher priority that came little later, conversions (unless it is one itself), and those
     /// that a holder chose.
-    pub(super) fn nobody_overtakes(
+    pub(super) fn no_claim_overtakes(
         &self,
         step: &Step<'_>,
         zone: ZoneId,
@@ -144,7 +144,7 @@ impl Ledger {
                     view.is_some_and(|view| view.parts.of(&lock.key).is_some())
                 }),
             };
-            let came_now = newcomer(step, event, who).is_some_and(|priority| {
+            let came_now = new_claim(step, event, who).is_some_and(|priority| {
                 let at = self.now;
                 passed.converts.is_none() && Came { at, priority }.passes(passed.came)
             });
@@ -157,7 +157,7 @@ impl Ledger {
                 was.is_some_and(|was| was.passed_over) || step.events.iter().any(passed)
             });
             let fair = !here || came_back || entered || offered || ahead || came_now || chosen;
-            hold(fair, "nobody overtakes", || {
+            hold(fair, "no claim overtakes", || {
                 format!("{event:?} before {first} of {}", lock.key)
             })?;
         }
@@ -180,7 +180,7 @@ impl Ledger {
 
 /// The priority of a claim that is served in the entry in which it came, at once or after it was
 /// queued.
-fn newcomer(step: &Step<'_>, event: &Event, who: Option<TicketId>) -> Option<u8> {
+fn new_claim(step: &Step<'_>, event: &Event, who: Option<TicketId>) -> Option<u8> {
     let asked = |event: &Event| match event {
         Event::Answered { command_id, .. } => priority_of(super::command_of(step, *command_id)?),
         _ => None,

@@ -13,7 +13,7 @@ fn coming(world: &World) -> impl Iterator<Item = u64> + use<> {
 }
 
 #[test]
-fn a_user_hears_nothing_of_a_claim_that_comes_after_the_question() {
+fn a_user_learns_nothing_of_a_claim_that_comes_after_the_query() {
     let mut world = world();
     granted(&mut world, "", acquire(HIDDEN, 0));
     world.principal = key_of("read");
@@ -143,7 +143,7 @@ fn a_claim_that_is_explained_is_as_unknown_as_one_that_never_was() {
         let ask = Box::new(Ask::Cancel { ticket });
         let is_stale = true;
         match ask_as(&mut world, "lock", Ask::Explain { ask, is_stale }) {
-            Reply::DryRun { forecast, .. } => forecast,
+            Reply::DryRun { outcome, .. } => outcome,
             other => panic!("{other:?}"),
         }
     };
