@@ -45,9 +45,9 @@ async function holdBack(page, address) {
 
 onPage("a lock taken by another client shows within a second", "locks?prefix=quick/", async (page) => {
   // The first one also shows that the page listens.
-  await server.take("quick/1", { holder: "somebody" });
+  await server.take("quick/1", { holder: "carol" });
   await page.getByRole("row", { name: "quick/1" }).waitFor();
-  await server.take("quick/2", { holder: "somebody" });
+  await server.take("quick/2", { holder: "carol" });
   await page.getByRole("row", { name: "quick/2" }).waitFor({ timeout: 1000 });
 });
 
@@ -167,9 +167,9 @@ onPage("a dead stream is not taken for an idle cluster", "events", async (page) 
 }, { hasClock: true });
 
 onPage("ages grow while nothing happens", "lock/idle", async (page) => {
-  await server.take("idle", { holder: "somebody" });
+  await server.take("idle", { holder: "carol" });
   // A jump of the clock during a request would make the page spare a server that seems slow.
-  await page.getByRole("table", { name: "Holders" }).getByRole("cell", { name: "somebody" }).waitFor();
+  await page.getByRole("table", { name: "Holders" }).getByRole("cell", { name: "carol" }).waitFor();
   await until(async () => (await server.ask("GET", "/v1/locks/idle")).holders[0].held_ms > 1000);
   // Other answers may be on their way, from when it was taken.
   const isOlder = async (response) => /locks\/idle/.test(response.url()) && (await response.json()).holders[0]?.held_ms > 1000;
@@ -239,7 +239,7 @@ onPage("a hidden tab asks nothing", "locks?prefix=unseen", async (page) => {
   await page.locator(".pulse.quiet").waitFor();
   let asked = 0;
   page.on("request", () => asked++);
-  await server.take("unseen", { holder: "somebody" });
+  await server.take("unseen", { holder: "carol" });
   // A page in front has heard of it by now, and asked.
   const other = await openPage(browser, server, "locks?prefix=unseen");
   await other.getByRole("link", { name: "unseen" }).waitFor();
@@ -282,7 +282,7 @@ test("all of it works through nginx, set up as the manual says", { skip: !proces
   const headers = { authorization: `Bearer ${await server.tenure("user", "add", "proxied", "--allow", "admin")}` };
   const ask = (path, options) => fetch(`${nginx.base}/v1/locks/${path}`, { method: "POST", headers, ...options });
   const page = await openPage(browser, nginx, "events", { extraHTTPHeaders: headers });
-  const { lock } = await (await ask("a%2F..%2Fb%5Cc?holder=alice")).json();
+  const { lock } = await (await ask("a%2F..%2Fb%5Cc?holder=carol")).json();
   assert.equal(lock, "a/../b\\c", "the name is as it was sent");
   // An event that is kept back does not come before the page asks for it itself.
   await page.getByRole("link", { name: lock }).waitFor({ timeout: 10_000 });
@@ -330,7 +330,7 @@ for (const colorScheme of ["light", "dark"]) {
 }
 
 test("the page survives its server, and comes back with it", async () => {
-  await server.take("kept", { holder: "somebody", ttl: "none" });
+  await server.take("kept", { holder: "carol", ttl: "none" });
   const page = await openPage(browser, server, "locks?prefix=kept");
   await page.getByRole("link", { name: "kept" }).waitFor();
   server.kill();
@@ -339,7 +339,7 @@ test("the page survives its server, and comes back with it", async () => {
   await server.start();
   await page.locator(".pulse.live").waitFor();
   assert.equal(await page.getByText("has not answered since").count(), 0);
-  await server.take("kept/too", { holder: "somebody" });
+  await server.take("kept/too", { holder: "carol" });
   await page.getByRole("link", { name: "kept/too" }).waitFor();
   await page.context().close();
 });
