@@ -55,6 +55,7 @@ enum Severity {
     #[serde(rename = "ok")]
     Good,
     /// The cluster works, but an operator should look at it.
+    #[serde(rename = "odd")]
     Warning,
     Wrong,
 }

@@ -53,12 +53,10 @@ fn observe_prints_the_leader_of_an_election() {
         .lines()
         .map(|line| line.expect("it is text"));
     assert_eq!(told.next().as_deref(), Some("no leader"));
-    let words = [
-        "lock", "leader", "--holder", "web-1", "--value", "10.0.0.7", "--", "true",
-    ];
-    service.good(&words);
+    // An observer may miss a leader that resigns at once.
+    service.line("acquire leader --holder web-1 --value 10.0.0.7 --ttl 1h");
     let leads = told.find(|line| line.ends_with("10.0.0.7"));
-    assert!(leads.is_none_or(|line| line.starts_with("web-1   fence ")));
+    assert!(leads.is_some_and(|line| line.starts_with("web-1   fence ")));
     observe.kill().expect("it runs");
     observe.wait().expect("it ended");
     assert!(service.server.stop());
