@@ -293,7 +293,7 @@ pub const QUEUE_BYTES_MAX: usize = 128 << 20;
 /// Bytes of the items of one zone.
 pub const ZONE_ITEM_BYTES_MAX: usize = 256 << 20;
 /// Different combinations of queue, selector, order and tolerated taints with which the workers of
-/// one zone wait. Each push checks those of its queue.
+/// one zone wait. Each push checks those of its queue. A queue remembers as many round robins.
 pub const SELECTORS_MAX: usize = 256;
 /// The longest delay of an item, a year.
 pub const ITEM_DELAY_MS_MAX: u64 = 365 * 24 * 3_600_000;

@@ -21,6 +21,7 @@ use super::key::{Key, KeyKind, LIMITS_NAME, TOLERATES_NAME, Value, is_counter};
 use super::parts::{Part, Parts};
 use super::queue_key::QueueKey;
 use super::state::{Lock, Outcome, QueueEntry, Ticket, TicketAction, WaitQueue};
+use super::store::Turn;
 use super::table::Ref;
 use super::work_queue::Take;
 use super::{Machine, Origin};
@@ -38,14 +39,14 @@ pub(super) enum Resolved {
         /// The locks, in the order of keys.
         parts: Vec<Part>,
         /// The channel after which the round robin continues, if a worker asked for that order.
-        turn: Option<Key>,
+        turn: Option<Turn>,
     },
     /// The claim has to wait for this one.
     Blocked(Part),
 }
 
 impl Resolved {
-    pub(super) fn free(mut parts: Vec<Part>, turn: Option<Key>) -> Self {
+    pub(super) fn free(mut parts: Vec<Part>, turn: Option<Turn>) -> Self {
         parts.sort_unstable_by(|a, b| a.key.cmp(&b.key));
         Self::Free { parts, turn }
     }

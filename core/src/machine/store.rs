@@ -55,7 +55,7 @@ mod tickets;
 mod users;
 
 pub(super) use grants::Grants;
-pub(super) use items::{Channel, Cursor, Items, WorkQueue};
+pub(super) use items::{Channel, Cursor, Items, Turn, WorkQueue};
 pub(super) use locks::Locks;
 pub(super) use metadata::Metadata;
 pub(super) use queues::Queues;

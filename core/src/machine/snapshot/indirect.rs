@@ -6,14 +6,14 @@ use super::kept::take_text;
 use super::records::{SnapshotRecord, put_parts, take_key, take_parts, take_priority};
 use super::stored::{Expected, Restorable, has_zone, there};
 use crate::ids::{ItemId, ZoneId};
-use crate::limits::{ITEM_BYTES_MAX, LIMIT_NAME_BYTES_MAX};
-use crate::machine::Machine;
+use crate::limits::{ITEM_BYTES_MAX, LIMIT_NAME_BYTES_MAX, SELECTORS_MAX};
 use crate::machine::key::{Key, check_name};
 use crate::machine::limit::{Group, Limit, check_limit};
 use crate::machine::parts::{Part, Parts};
 use crate::machine::store::Cursor;
 use crate::machine::table::Ref;
 use crate::machine::work_queue::{Item, ItemState};
+use crate::machine::{Machine, u64_of};
 use crate::time::ClusterTime;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -104,15 +104,20 @@ impl SnapshotRecord for Cursor {
     fn put(&self, to: &mut Writer<'_>) {
         to.u32(self.zone.get());
         to.short_string(self.queue.as_bytes());
-        to.u64(self.last);
+        to.count(self.last.len());
+        for (workers, channel) in &self.last {
+            to.u64(*workers);
+            to.u64(*channel);
+        }
     }
 
     fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
-        Ok(Self {
-            zone: ZoneId::new(from.u32()?),
-            queue: take_text(from, LIMIT_NAME_BYTES_MAX)?.into(),
-            last: from.u64()?,
-        })
+        let zone = ZoneId::new(from.u32()?);
+        let queue = take_text(from, LIMIT_NAME_BYTES_MAX)?.into();
+        let count = from.count(u64_of(SELECTORS_MAX), "at most 256 round robins")?;
+        let last = (0..count).map(|_| Ok((from.u64()?, from.u64()?)));
+        let last = last.collect::<ReadResult<_>>()?;
+        Ok(Self { zone, queue, last })
     }
 }
 

@@ -6,6 +6,7 @@
 use super::per_zone::PerZone;
 use crate::hash::hash64;
 use crate::ids::{ItemId, ZoneId};
+use crate::limits::SELECTORS_MAX;
 use crate::machine::audit::{Checked, must};
 use crate::machine::index::Hasher;
 use crate::machine::key::Key;
@@ -61,13 +62,22 @@ pub(in crate::machine) struct ItemCounts {
     pub(in crate::machine) failed: usize,
 }
 
-/// Where the round robin of a queue continues.
+/// Where the round robins of a queue continue. Workers that accept different channels have one each:
+/// a common one would move each of them to the same few channels again and again.
 #[derive(Clone, Debug)]
 pub(in crate::machine) struct Cursor {
     pub(in crate::machine) zone: ZoneId,
     pub(in crate::machine) queue: Box<str>,
-    /// The hash of the channel that was taken last.
-    pub(in crate::machine) last: u64,
+    /// The hashes of the workers' key and of the channel that they took last, the latest first.
+    pub(in crate::machine) last: Vec<(u64, u64)>,
+}
+
+/// A channel that a round robin gives to a worker.
+#[derive(Debug)]
+pub(in crate::machine) struct Turn {
+    /// The key that workers with the same selector and tolerated taints have in common.
+    pub(in crate::machine) workers: Key,
+    pub(in crate::machine) channel: Key,
 }
 
 /// The items of all zones.
@@ -181,27 +191,21 @@ impl Items {
         channel.items.values().next_back().copied()
     }
 
-    /// The next items of the ready channels of a queue, in an order. `random` is where the random
-    /// order begins.
+    /// The next items of the ready channels of a queue, in an order. The random order and the round
+    /// robin begin at the hash `first`.
     pub(crate) fn ready(
         &self,
         queue: &WorkQueue,
         order: ChannelOrder,
-        random: u64,
+        first: u64,
     ) -> impl Iterator<Item = &Item> {
-        let ready = &queue.ready;
-        let around = |hash| {
-            let from = (hash, ItemId::default());
-            (ready.by_hash.range(from..), ready.by_hash.range(..from))
-        };
+        let (ready, from) = (&queue.ready, (first, ItemId::default()));
         let (first, then) = match order {
             ChannelOrder::Oldest | ChannelOrder::Priority => {
                 (ready.by_age.range(..), Range::default())
             }
-            ChannelOrder::Random => around(random),
-            ChannelOrder::RoundRobin => {
-                let cursor = self.cursors.get(queue.zone, &queue.name);
-                around(cursor.map_or(0, |it| it.last.wrapping_add(1)))
+            ChannelOrder::Random | ChannelOrder::RoundRobin => {
+                (ready.by_hash.range(from..), ready.by_hash.range(..from))
             }
         };
         let has_classes = order == ChannelOrder::Priority;
@@ -211,15 +215,32 @@ impl Items {
         urgent.chain(others.filter(move |item| !has_classes || item.priority == 0))
     }
 
-    /// Lets the round robin of a queue continue after this channel.
-    pub(crate) fn pass(&mut self, zone: ZoneId, channel: &Key) {
-        let (queue, last) = (channel.queue(), hash64(channel.as_bytes()));
-        if let Some(at) = self.cursors.named(zone, queue) {
-            self.cursors.at_mut(at).last = last;
-        } else {
-            let queue = queue.into();
-            self.cursors.insert(Cursor { zone, queue, last });
-        }
+    /// The hash at which the round robin of the workers with this key continues.
+    pub(crate) fn next_turn(&self, zone: ZoneId, workers: &Key) -> u64 {
+        let (cursor, own) = (
+            self.cursors.get(zone, workers.queue()),
+            hash64(workers.as_bytes()),
+        );
+        let last = cursor.and_then(|it| it.last.iter().find(|(of, _)| *of == own));
+        last.map_or(0, |(_, channel)| channel.wrapping_add(1))
+    }
+
+    /// Lets a round robin continue after the channel of this turn.
+    pub(crate) fn pass(&mut self, zone: ZoneId, Turn { workers, channel }: &Turn) {
+        let at = self
+            .cursors
+            .named(zone, channel.queue())
+            .unwrap_or_else(|| {
+                let (queue, last) = (channel.queue().into(), Vec::new());
+                self.cursors.insert(Cursor { zone, queue, last })
+            });
+        let (last, own) = (
+            &mut self.cursors.at_mut(at).last,
+            hash64(workers.as_bytes()),
+        );
+        last.retain(|(of, _)| *of != own);
+        last.insert(0, (own, hash64(channel.as_bytes())));
+        last.truncate(SELECTORS_MAX);
     }
 
     pub(crate) fn insert(&mut self, mut item: Item) -> Ref<Item> {

@@ -17,6 +17,7 @@ use crate::machine::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, is_counter, text
 use crate::machine::parts::Part;
 use crate::machine::queue_key::QueueKey;
 use crate::machine::state::{Lock, Ticket};
+use crate::machine::store::Turn;
 use crate::machine::table::Ref;
 use crate::pairs::RawPair;
 use alloc::collections::BTreeMap;
@@ -92,7 +93,9 @@ impl Machine {
         let (queue, take) = (queue.filter(|it| it.ready() > 0)?, pairs.parse()?);
         let fence = self.zones.get(&zone).map_or(0, |zone| zone.fence.get());
         let random = hash64_after(fence, &self.stamp.as_nanos().to_le_bytes());
-        let ready = self.items.ready(queue, take.order, random);
+        let takes_turns = take.order == ChannelOrder::RoundRobin;
+        let next = takes_turns.then(|| self.items.next_turn(zone, workers));
+        let ready = self.items.ready(queue, take.order, next.unwrap_or(random));
         let ready = ready.inspect(|_| *passed += 1).map(|item| &item.channel);
         let mut ready = ready.filter(|channel| self.accepts(zone, &take, channel.as_bytes()));
         let mut first: Vec<&Key> = Vec::new();
@@ -109,7 +112,10 @@ impl Machine {
             let mut stopping = parts.iter();
             match stopping.find(|part| !self.is_free_for(zone, queue_key, part)) {
                 None => {
-                    let turn = (take.order == ChannelOrder::RoundRobin).then(|| channel.clone());
+                    let turn = takes_turns.then(|| Turn {
+                        workers: workers.clone(),
+                        channel: channel.clone(),
+                    });
                     return Some(Resolved::free(parts, turn));
                 }
                 Some(counter) if self.stops_whole_queue(zone, &counter.key) => return None,

@@ -13,7 +13,7 @@ use crate::input::Input;
 use crate::invariants::{Checked, hold};
 use crate::run::{Met, same};
 use accounts::Accounts;
-use claims::Claim;
+use claims::{Claim, Worker};
 use tenure_core::ids::{Fence, ItemId, SessionId};
 use tenure_core::machine::Machine;
 use tenure_core::machine::answer::{Answer, Event, Refusal};
@@ -48,8 +48,8 @@ pub(super) struct Ledger {
     tainted: Vec<Key>,
     held: Vec<Held>,
     waiting: Vec<Claim>,
-    /// For each channel that a round robin took, those that it could have taken at each of its turns since.
-    overdue: Vec<(Key, Option<Vec<Key>>)>,
+    /// For each channel that the round robin of a worker took, those that it could have taken at each of its turns since.
+    overdue: Vec<((Worker, Key), Option<Vec<Key>>)>,
     /// Whether the present events have a single cause, so that the order among claims and channels is known.
     is_in_order: bool,
     met: Met,

@@ -27,6 +27,26 @@ fn workers_choose_the_order_among_channels() {
 }
 
 #[test]
+fn workers_with_different_selectors_each_reach_all_of_their_channels() {
+    let mut world = World::new();
+    world.push_all(&["a", "b", "c", "d"]);
+    let selectors = [r#"name < "c""#, r#"name = "c""#, r#"name > "a""#];
+    let mut taken = selectors.map(|_| Vec::new());
+    for _ in 0..6 {
+        for (selector, taken) in selectors.iter().zip(&mut taken) {
+            let next = Operation::Acquire(worker(selector, ChannelOrder::RoundRobin, 0));
+            let grant = world.granted(Client::None, next);
+            taken.push(world.data_of(&grant));
+            world.ask(Client::None, give_back(&grant));
+            world.restart();
+        }
+    }
+    taken.iter_mut().for_each(|names| names.sort());
+    let all = taken.map(|names| names.concat());
+    assert_eq!(all, ["aaabbb", "cccccc", "bbccdd"]);
+}
+
+#[test]
 fn the_random_order_favours_no_channel() {
     let mut world = World::new();
     world.push_all(&["a", "b", "c"]);

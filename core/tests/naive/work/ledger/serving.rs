@@ -176,23 +176,24 @@ impl Ledger {
         let is_right = match worker.order {
             ChannelOrder::Oldest | ChannelOrder::Priority => open.first() == Some(chosen),
             ChannelOrder::Random => open.contains(chosen),
-            ChannelOrder::RoundRobin => self.is_fair_turn(chosen, &open),
+            ChannelOrder::RoundRobin => self.is_fair_turn(worker, chosen, &open),
         };
         let shown = || format!("{worker:?} gets {chosen} of {open:?}");
         hold(is_right, "a worker gets the next channel", shown)
     }
 
     /// Whether a round robin returns to a channel only after all that it could have taken meanwhile.
-    fn is_fair_turn(&mut self, chosen: &Key, open: &[Key]) -> bool {
+    fn is_fair_turn(&mut self, worker: &Worker, chosen: &Key, open: &[Key]) -> bool {
         let mut is_fair = true;
         let all = self.overdue.iter_mut();
-        for (channel, overdue) in all.filter(|(channel, _)| channel.queue() == chosen.queue()) {
+        for ((_, channel), overdue) in all.filter(|((of, _), _)| of == worker) {
             let overdue = overdue.get_or_insert_with(|| open.to_vec());
             overdue.retain(|key| open.contains(key) && key != chosen);
             is_fair &= channel != chosen || overdue.is_empty();
         }
-        self.overdue.retain(|(channel, _)| channel != chosen);
-        self.overdue.push((chosen.clone(), None));
+        let turn = (worker.clone(), chosen.clone());
+        self.overdue.retain(|(earlier, _)| *earlier != turn);
+        self.overdue.push((turn, None));
         is_fair
     }
 }

@@ -25,7 +25,7 @@ impl Ledger {
         }
         // The round robin of a queue without items begins anew.
         self.overdue
-            .retain(|(last, _)| items.iter().any(|it| it.channel.queue() == last.queue()));
+            .retain(|((_, last), _)| items.iter().any(|it| it.channel.queue() == last.queue()));
         if !is_settled(machine) {
             self.meet("work is left");
             return Ok(());
