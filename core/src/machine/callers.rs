@@ -228,19 +228,32 @@ impl Machine {
         if let Some(seen) = self.command_ids.get_mut(&by) {
             seen.silent = false; // set if an offer expired earlier in this entry
         }
-        self.stand_again(at);
+        self.stand_again(at, events);
         self.budget.allow_one();
         self.wake(false, events);
     }
 
     /// Returns a claim that was offered its locks or passed over to its position. If that would
-    /// make a session wait for itself, the claim goes behind all others instead. The caller must
-    /// then call [`Self::wake`].
-    fn stand_again(&mut self, at: Ref<Ticket>) {
+    /// make a session wait for itself, the claim goes behind all others, and is refused if that does
+    /// not help. The caller must then call [`Self::wake`].
+    fn stand_again(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
         self.wait_for_others(at);
         if self.tickets.at(at).offered {
             self.move_to(at, Presence::Silent); // at the front, the search would find the claim itself
         }
+        if self.deadlock_on_return(at).is_some() {
+            // Also behind claims with the same time.
+            let last = self.stamp.plus(Duration::from_nanos(1));
+            self.rejoin_queue(at, |ticket| ticket.come_last(last));
+            if let Some(deadlock) = self.deadlock_on_return(at) {
+                return self.end_ticket(at, deadlock, events);
+            }
+        }
+        self.move_to(at, Presence::Here);
+    }
+
+    /// The deadlock that a passed-over claim would close at its own position.
+    fn deadlock_on_return(&mut self, at: Ref<Ticket>) -> Option<Refusal> {
         let ticket = self.tickets.at(at);
         let wanted: Vec<Wanted> = self.wanted_by(ticket).collect();
         let new_claim = NewClaim {
@@ -251,18 +264,14 @@ impl Machine {
             reentrant: false,
             converts: None,
         };
-        // The claim can't be refused, and gets the longest search. If that ends early, the claim
-        // keeps its position: otherwise a long queue would lose its order when a server restarts.
+        // The claim gets the longest search. If that ends early, the claim keeps its position:
+        // otherwise a long queue would lose its order when a server restarts.
         let mut visits = DEADLOCK_VISITS_MAX;
-        let judged = self.refuse_deadlock(new_claim, &mut visits);
-        let is_cycle = matches!(judged, Err(Refusal::Deadlock { .. })) && !ticket.has_choice();
+        let refusal = self.refuse_deadlock(new_claim, &mut visits).err();
+        let refusal =
+            refusal.filter(|it| matches!(it, Refusal::Deadlock { .. }) && !ticket.has_choice());
         self.spend_visits(visits);
-        if is_cycle {
-            // Also behind claims with the same time.
-            let last = self.stamp.plus(Duration::from_nanos(1));
-            self.rejoin_queue(at, |ticket| ticket.come_last(last));
-        }
-        self.move_to(at, Presence::Here);
+        refusal
     }
 
     /// Handles the report that a server has no client of this claim any more. It covers requests up
@@ -407,7 +416,7 @@ impl Machine {
                 self.rejoin_queue(at, |ticket| ticket.deadline = ticket.deadline.min(soon));
             }
             Requester::Session { .. } if ticket.offered || ticket.is_passed_over() => {
-                self.stand_again(at);
+                self.stand_again(at, events);
             }
             Requester::Key(_) | Requester::Session { .. } => {}
         }

@@ -56,8 +56,8 @@ struct World {
     level: Level,
     limits: Limits,
     machine: Machine,
-    /// `None` if an entry may leave work to the next one. Then it is not promised which entry does
-    /// what, so only the promises are checked.
+    /// `None` if an entry may leave work to the next one, or has ended several offers in another order
+    /// than the model. Neither order is promised, so only the promises are checked.
     model: Option<Model>,
     ledger: Ledger,
     book: Book,
@@ -157,27 +157,44 @@ impl World {
             reads_agree(&self.machine, &self.book.known, at)
                 .map_err(|shown| Broken("reads of one position agree", shown))?;
         }
-        if let Some(model) = &mut self.model {
-            let told = model.apply(input, &events, &after);
-            same_events(&told, &events)?;
-            let shown = model.observe(&self.book.known).in_order();
-            same("the model sees the same", &shown, &after)?;
-            let due = self.machine.next_deadline().map(|due| due.as_nanos());
-            // A re-entrant grant asks for the next entry, whose work a later command may do.
-            let is_reentrant = |event: &Event| matches!(event, Event::Answered { answer: Answer::Granted(it), .. } if it.entered > 0);
-            let is_early = !settled && events.iter().any(is_reentrant);
-            let done = settled == model.is_settled() || is_early;
-            let on_time = !done || !settled || due == model.next_end();
-            invariants::hold(on_time && done, "nothing ends late", || {
-                format!(
-                    "an entry is due at {due:?}, and the next end is {:?}",
-                    model.next_end()
-                )
-            })?;
-        }
+        self.compare(input, &events, &after, settled)?;
         self.book.look(&after, self.ledger.leases());
         self.before = after;
         Ok(())
+    }
+
+    /// Applies an entry to the model, and compares the results.
+    fn compare(
+        &mut self,
+        input: &Input,
+        events: &[Event],
+        after: &Observation,
+        settled: bool,
+    ) -> Result<(), Broken> {
+        let Some(model) = &mut self.model else {
+            return Ok(());
+        };
+        let may_differ = model.ends_several_offers(after.now);
+        let told = model.apply(input, events, after);
+        if may_differ && same_events(&told, events).is_err() {
+            self.model = None;
+            return Ok(());
+        }
+        same_events(&told, events)?;
+        let shown = model.observe(&self.book.known).in_order();
+        same("the model sees the same", &shown, after)?;
+        let due = self.machine.next_deadline().map(|due| due.as_nanos());
+        // A re-entrant grant asks for the next entry, whose work a later command may do.
+        let is_reentrant = |event: &Event| matches!(event, Event::Answered { answer: Answer::Granted(it), .. } if it.entered > 0);
+        let is_early = !settled && events.iter().any(is_reentrant);
+        let done = settled == model.is_settled() || is_early;
+        let on_time = !done || !settled || due == model.next_end();
+        invariants::hold(on_time && done, "nothing ends late", || {
+            format!(
+                "an entry is due at {due:?}, and the next end is {:?}",
+                model.next_end()
+            )
+        })
     }
 
     /// Another server takes over from a snapshot.

@@ -419,3 +419,38 @@ fn a_claim_whose_wait_ended_during_its_offer_ends_when_its_client_leaves() {
     let has_ended = |event: &Event| matches!(event, Event::Ended { ticket, .. } if *ticket == late);
     assert!(events.iter().any(has_ended), "{events:?}");
 }
+
+#[test]
+fn a_returning_claim_is_refused_if_it_closes_a_cycle_at_every_position() {
+    let (mut world, alice) = held();
+    let session = world.session_of(600_000, "one", false);
+    world.granted(
+        numbered(session, 1, 0),
+        acquire("b", Exclusive, Life::Session, 0),
+    );
+    let forever = acquire("a", Exclusive, Life::Static, WAIT_MS);
+    let (ticket, _) = world.queued(numbered(session, 2, 0), forever);
+    assert_eq!(world.free(alice), [Event::Offered { ticket }]);
+    // This claim waits for the session's lock, and goes first once the offer is over.
+    let both = ["a", "b"].map(|name| Part {
+        key: Key::from_path(name).unwrap(),
+        mode: Exclusive,
+    });
+    let urgent = Acquire {
+        wait_ms: WAIT_MS,
+        priority: 9,
+        ..Acquire::of(Parts::new(both.to_vec()).unwrap(), LEASE)
+    };
+    world.queued(key(1), Operation::Acquire(urgent));
+    let events = world.left(ticket, false);
+    let is_refused = |event: &Event| {
+        matches!(
+            event,
+            Event::Ended {
+                answer: Answer::Refused(Refusal::Deadlock { .. }),
+                ..
+            }
+        )
+    };
+    assert!(events.iter().any(is_refused), "{events:?}");
+}

@@ -154,7 +154,11 @@ impl Ledger {
                 let was = step.before.ticket(zone, who);
                 let passed =
                     |event: &Event| matches!(event, Event::PassedOver { ticket } if *ticket == who);
-                was.is_some_and(|was| was.passed_over) || step.events.iter().any(passed)
+                // Reads do not show a claim whose offer is over, until an entry has room for it.
+                let was_hidden = was.is_none() && new_claim(step, event, Some(who)).is_none();
+                was_hidden
+                    || was.is_some_and(|was| was.passed_over)
+                    || step.events.iter().any(passed)
             });
             let fair = !here || came_back || entered || offered || ahead || came_now || chosen;
             hold(fair, "no claim overtakes", || {

@@ -206,11 +206,12 @@ fn a_refusal_changes_nothing(step: &Step<'_>) -> Checked {
         return Ok(());
     }
     // An offer to a session without a client ends without an event, since no server waits for one.
+    // While that is left to the next entry, reads do not show the claim.
     let lapsed = |(zone, id, view): &(ZoneId, TicketId, TicketView)| {
-        let waits = step.after.ticket(*zone, *id);
-        view.offered && view.session.is_some() && waits.is_some_and(|view| !view.offered)
+        let was_offered = step.before.ticket(*zone, *id).is_none_or(|was| was.offered);
+        was_offered && view.session.is_some() && !view.offered
     };
-    if step.before.tickets.iter().any(lapsed) {
+    if step.after.tickets.iter().any(lapsed) {
         return Ok(());
     }
     let before = step.before.clone().without_time();

@@ -25,6 +25,8 @@ pub(super) struct Callers {
     pub(super) are_away: bool,
     /// For a claim for any lock: the locks whose queues it left when one was offered.
     pub(super) others: Vec<Part>,
+    /// Whether the claim has returned, and makes a session wait for itself.
+    closes_cycle: bool,
 }
 
 /// A server, as the log knows it.
@@ -44,6 +46,7 @@ impl Callers {
             returns: false,
             are_away: false,
             others: Vec::new(),
+            closes_cycle: false,
         }
     }
 
@@ -85,6 +88,20 @@ impl Model {
                 }),
             }
         }
+    }
+
+    /// Whether several offers end at this time. Their order is not promised, and decides which
+    /// claims are passed over.
+    pub(crate) fn ends_several_offers(&self, now: Nanos) -> bool {
+        let zones = self
+            .zones
+            .iter()
+            .filter(|zone| zone.level >= Level::IN_TIME);
+        let tickets = zones.flat_map(|zone| &zone.tickets);
+        tickets
+            .filter(|one| one.offered && one.until <= now)
+            .count()
+            > 1
     }
 
     /// Copies the state of the servers to all zones.
@@ -265,12 +282,34 @@ impl Zone {
         (ticket.callers.are_away, ticket.offered) = (false, false);
         ticket.until = ticket.waits_until;
         // Its session may have come to wait for clients that it would be ahead of. Then it goes to
-        // the end.
-        let cycle = self.cycle(&ticket, limits, None);
-        if let Some(Answer::Refused(Refusal::Deadlock { .. })) = cycle {
+        // the end, and is refused if the cycle remains.
+        let is_cycle = |ticket: &Ticket| {
+            let cycle = self.cycle(ticket, limits, None);
+            matches!(cycle, Some(Answer::Refused(Refusal::Deadlock { .. })))
+        };
+        if is_cycle(&ticket) {
             (ticket.since, ticket.priority) = (now + 1, 0);
+            ticket.callers.closes_cycle = is_cycle(&ticket);
         }
         self.tickets.push(ticket);
+    }
+
+    /// Refuses the claims that returned into a cycle.
+    pub(super) fn end_cycles(
+        &mut self,
+        (now, limits): (Nanos, &Limits),
+        seen: &Seen<'_>,
+        said: &mut Vec<Event>,
+    ) {
+        while let Some(at) = self.tickets.iter().position(|one| one.callers.closes_cycle) {
+            let ticket = self.tickets.remove(at);
+            let (id, refusal) = (
+                ticket.id,
+                self.cycle(&ticket, limits, seen.ended(ticket.id)),
+            );
+            self.tickets.push(ticket);
+            self.end_ticket(id, refusal.expect("it closes one"), now, said);
+        }
     }
 
     /// Lets a claim for any lock wait again for those whose queues it left, unless they are used in

@@ -22,6 +22,7 @@ impl Zone {
         said: &mut Vec<Event>,
     ) {
         self.late = false;
+        self.end_cycles((now, limits), seen, said);
         self.end_changes_of_nothing(now, said);
         while self.serve_one(now, limits, seen, said) {}
     }
