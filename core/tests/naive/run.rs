@@ -176,13 +176,13 @@ impl World {
         };
         let may_differ = model.ends_several_offers(after.now);
         let told = model.apply(input, events, after);
-        if may_differ && same_events(&told, events).is_err() {
+        let shown = model.observe(&self.book.known).in_order();
+        let agrees = same_events(&told, events).and(same("the model sees the same", &shown, after));
+        if may_differ && agrees.is_err() {
             self.model = None;
             return Ok(());
         }
-        same_events(&told, events)?;
-        let shown = model.observe(&self.book.known).in_order();
-        same("the model sees the same", &shown, after)?;
+        agrees?;
         let due = self.machine.next_deadline().map(|due| due.as_nanos());
         // A re-entrant grant asks for the next entry, whose work a later command may do.
         let is_reentrant = |event: &Event| matches!(event, Event::Answered { answer: Answer::Granted(it), .. } if it.entered > 0);

@@ -24,11 +24,16 @@ impl Zone {
         self.late = false;
         self.end_cycles((now, limits), seen, said);
         self.end_changes_of_nothing(now, said);
-        while self.serve_one(now, limits, seen, said) {}
+        while self.serve_one(true, now, limits, seen, said)
+            || self.serve_one(false, now, limits, seen, said)
+        {}
     }
 
+    /// If `follows`, a claim for any lock takes only the one that the machine gave it. The order in
+    /// which the locks of one entry become free is not promised.
     fn serve_one(
         &mut self,
+        follows: bool,
         now: Nanos,
         limits: &Limits,
         seen: &Seen<'_>,
@@ -56,6 +61,10 @@ impl Zone {
                 }
                 answer
             } else if let Some(parts) = self.can_have(&ticket, seen.had(id)) {
+                if follows && ticket.any.is_some() && seen.had(id).is_some_and(|had| *had != parts)
+                {
+                    continue;
+                }
                 if self.access == Access::Frozen {
                     let answer = self.turned_away(None, told);
                     self.end_ticket(id, answer, now, said);
