@@ -246,6 +246,7 @@ fn a_restored_server_knows_what_came_after() {
 }
 
 #[test]
+#[cfg(feature = "long-tests")]
 fn long_keys_take_no_more_room_than_short_ones() {
     let mut world = World::new();
     let pairs = ["a", "b", "c"].map(|name| (name, Value::String("x".repeat(4_000))));
