@@ -486,12 +486,8 @@ fn everything_acknowledged_is_there_after_all_restart() {
     let mut world = cluster();
     let mut granted = Vec::new();
     for number in 0..700_u32 {
-        let path = alloc::format!("k{number}");
-        let tag = world.ask(
-            u64::from(number % 3) + 1,
-            key(u128::from(number)),
-            acquire(&path, 0),
-        );
+        let (path, server) = (alloc::format!("k{number}"), u64::from(number % 3) + 1);
+        let tag = world.ask(server, key(u128::from(number)), acquire(&path, 0));
         world.run(MS);
         granted.push((path, grant(&world, tag).0.fence));
     }

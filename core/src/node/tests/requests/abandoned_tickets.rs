@@ -97,7 +97,6 @@ fn statically(name: &str) -> Ask {
 /// A client sends a request to a server that is cut off, and then to another one. It is done once,
 /// because the first copy arrives too late.
 #[test]
-#[cfg(feature = "long-tests")]
 fn a_request_that_was_stuck_has_no_effect_once_its_answer_is_forgotten() {
     for is_sent in [false, true] {
         let mut world = cluster();
