@@ -14,7 +14,7 @@ use proptest::test_runner::{Config, RngAlgorithm, TestCaseError, TestRng, TestRu
 use std::collections::BTreeMap;
 use tenure_core::config::{Member, Shared};
 use tenure_core::ids::{ClusterId, NodeId, Seed, Slot, ZoneId};
-use tenure_core::machine::answer::{Answer, Event};
+use tenure_core::machine::answer::{Answer, Event, Refusal};
 use tenure_core::machine::level::Level;
 use tenure_core::machine::snapshot::{Restore, Slice};
 use tenure_core::machine::{Limits, Machine};
@@ -174,7 +174,16 @@ impl World {
         let Some(model) = &mut self.model else {
             return Ok(());
         };
-        let may_differ = model.ends_several_offers(after.now);
+        // A re-entrant grant asks for the next entry, whose work a later command may do. Meanwhile a
+        // full zone may send a command back to its server.
+        let has = |is_so: fn(&Answer) -> bool| {
+            events
+                .iter()
+                .any(|it| matches!(it, Event::Answered { answer, .. } if is_so(answer)))
+        };
+        let leaves_work = has(|it| matches!(it, Answer::Granted(grant) if grant.entered > 0));
+        let sends_back = leaves_work && has(|it| *it == Answer::Refused(Refusal::Outdated));
+        let may_differ = sends_back || model.ends_several_offers(after.now);
         let told = model.apply(input, events, after);
         let shown = model.observe(&self.book.known).in_order();
         let agrees = same_events(&told, events).and(same("the model sees the same", &shown, after));
@@ -184,9 +193,7 @@ impl World {
         }
         agrees?;
         let due = self.machine.next_deadline().map(|due| due.as_nanos());
-        // A re-entrant grant asks for the next entry, whose work a later command may do.
-        let is_reentrant = |event: &Event| matches!(event, Event::Answered { answer: Answer::Granted(it), .. } if it.entered > 0);
-        let is_early = !settled && events.iter().any(is_reentrant);
+        let is_early = !settled && leaves_work;
         let done = settled == model.is_settled() || is_early;
         let on_time = !done || !settled || due == model.next_end();
         invariants::hold(on_time && done, "nothing ends late", || {

@@ -38,6 +38,9 @@ struct Held {
     free_from: Option<u64>,
 }
 
+/// A worker, and the channel that its round robin gave it.
+type Turn = (Worker, Key);
+
 pub(super) struct Ledger {
     pace: Pace,
     now: u64,
@@ -49,7 +52,7 @@ pub(super) struct Ledger {
     held: Vec<Held>,
     waiting: Vec<Claim>,
     /// For each channel that the round robin of a worker took, those that it could have taken at each of its turns since.
-    overdue: Vec<((Worker, Key), Option<Vec<Key>>)>,
+    overdue: Vec<(Turn, Option<Vec<Key>>)>,
     /// Whether the present events have a single cause, so that the order among claims and channels is known.
     is_in_order: bool,
     met: Met,
