@@ -132,7 +132,10 @@ impl Workshop {
         self.change("core/src/lib.rs", |text| text + CHOICE)?;
         let choose = format!("{MAIN}{CHOOSE}");
         self.change("sim/src/bin/sim.rs", |text| text.replace(MAIN, &choose))?;
-        self.build()?;
+        // A woven function is not `const`, which a caller may need. Then each mutant is built alone.
+        if self.build().is_err() {
+            return Ok(BTreeSet::new());
+        }
         fs::copy(self.built(), self.many()).map_err(say)?;
         Ok(woven)
     }
