@@ -27,8 +27,11 @@ impl Level {
     /// Requests take effect in time or never, waiting claims know the servers of their clients, work
     /// on one lock is bounded, and there are users with rights, limits and work queues.
     pub const IN_TIME: Self = Self(2);
+    /// Time counts from the sender: a request can carry its client's deadline, and only a renewal
+    /// that names its predecessor shortens a lease.
+    pub const SENDER_TIME: Self = Self(3);
     /// The newest level that this program knows. A new cluster begins with it.
-    pub const LATEST: Self = Self::IN_TIME;
+    pub const LATEST: Self = Self::SENDER_TIME;
 
     /// The level with this number, if this program knows it.
     pub const fn new(number: u16) -> Option<Self> {
