@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io::Write;
 use std::process::{Command, Stdio};
 use std::time::Instant;
-use tenure_tests::binary::tests;
+use tenure_tests::binary::{can_run_program, tests};
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE};
 
@@ -54,12 +54,8 @@ fn named(text: &str) -> BTreeSet<&str> {
 
 /// Runs `promtool` with this input.
 fn promtool(words: &[&str], input: &str) {
-    let Some(program) = std::env::var_os("PROMTOOL") else {
-        println!("PROMTOOL does not say where promtool is: {words:?} is not checked");
-        return;
-    };
     let folder = tests().join("../docs/prometheus");
-    let mut command = Command::new(program);
+    let mut command = Command::new("promtool");
     command.args(words).current_dir(folder);
     command
         .stdin(Stdio::piped())
@@ -75,8 +71,17 @@ fn promtool(words: &[&str], input: &str) {
 
 #[test]
 fn the_rules_say_what_is_wrong_and_when() {
-    promtool(&["check", "rules", "alerts.yml"], "");
-    promtool(&["test", "rules", "alerts_test.yml"], "");
+    if can_run_program("promtool") {
+        promtool(&["check", "rules", "alerts.yml"], "");
+        promtool(&["test", "rules", "alerts_test.yml"], "");
+    }
+}
+
+#[test]
+fn prometheus_accepts_the_metrics() {
+    if can_run_program("promtool") {
+        promtool(&["check", "metrics"], &scrape());
+    }
 }
 
 #[test]
@@ -98,7 +103,6 @@ fn every_metric_has_its_row_and_no_rule_names_another() {
         bytes > Some(1 << 20),
         "the log has a segment at least: {log:?}"
     );
-    promtool(&["check", "metrics"], &text);
     for (file, text) in [
         ("the page", PAGE),
         ("the rules", ALERTS),

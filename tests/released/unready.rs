@@ -1,11 +1,12 @@
 //! Limits and work queues in a cluster of a release: servers refuse them until all know them, and
-//! lists stay readable for clients of the release. With `TENURE_RELEASED`, its binary reads them.
+//! lists stay readable for clients of the release.
 
 use crate::store::{Server, Store};
 use std::ffi::OsStr;
 use std::process::{Command, Output};
 use tenure_tests::binary::tenure;
 use tenure_tests::members::wait_until;
+use tenure_tests::release::Release;
 
 /// One of each command, in an order in which all succeed.
 const NEW: [&str; 7] = [
@@ -42,13 +43,14 @@ fn limits_and_queues_wait_for_the_last_server_and_stay_out_of_lists() {
         good(new, server, line);
     }
 
-    let released = std::env::var_os("TENURE_RELEASED");
-    let reader = released.as_deref().unwrap_or(new);
-    for line in ["ls -o json", "history -o json", "show beside -o json"] {
-        let listed = good(reader, server, line);
-        assert!(listed.contains("beside"), "{line}: {listed}");
-        let has_reserved = listed.contains("_limit") || listed.contains("_queue");
-        assert!(!has_reserved, "{line}: {listed}");
+    let released = Release::built().into_iter().map(Release::program);
+    for reader in released.chain([tenure().to_owned()]) {
+        for line in ["ls -o json", "history -o json", "show beside -o json"] {
+            let listed = good(reader.as_os_str(), server, line);
+            assert!(listed.contains("beside"), "{line}: {listed}");
+            let has_reserved = listed.contains("_limit") || listed.contains("_queue");
+            assert!(!has_reserved, "{line}: {listed}");
+        }
     }
     let asked = good(new, server, "ls --selector _limit=any");
     assert!(asked.contains("{_limit=\"per-repo\""), "{asked}");

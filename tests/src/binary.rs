@@ -1,5 +1,6 @@
 //! The program under test, and the files that its tests read.
 
+use crate::skip::can_run;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
@@ -21,4 +22,16 @@ pub fn tenure() -> &'static Path {
 /// The folder `tests` of the source.
 pub fn tests() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
+}
+
+/// Like [`can_run`], for a test that needs a program of this name on the `PATH`.
+///
+/// # Panics
+///
+/// The program is not there, and the test is not skipped.
+pub fn can_run_program(name: &str) -> bool {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    can_run(name, || {
+        std::env::split_paths(&path).any(|folder| folder.join(name).is_file())
+    })
 }

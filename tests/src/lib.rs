@@ -11,4 +11,6 @@ pub mod members;
 pub mod native;
 pub mod network;
 pub mod process;
+pub mod release;
+pub mod skip;
 pub mod small_disk;

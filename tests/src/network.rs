@@ -7,6 +7,7 @@
 //! `route_localnet`.
 
 use crate::process::Process;
+use crate::skip::can_run;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 use std::process::Command;
@@ -27,12 +28,12 @@ pub struct Network {
     addresses: fn(usize) -> IpAddr,
 }
 
-/// Runs the test with this name again in a namespace in which `body` may create networks. If the
-/// machine allows no such namespaces, prints that and skips the test.
+/// Runs the test with this name again in a namespace in which `body` may create networks.
 ///
 /// # Panics
 ///
-/// The test fails in the namespace.
+/// The test fails in the namespace, or the machine allows no such namespaces and the test is not
+/// skipped.
 pub fn in_own_network(name: &str, body: impl FnOnce()) {
     if std::env::var_os(INSIDE).is_some() {
         return body();
@@ -40,12 +41,13 @@ pub fn in_own_network(name: &str, body: impl FnOnce()) {
     let own = ["--user", "--map-root-user", "--net"];
     let try_out =
         format!("ip link add {SWITCH} type bridge && unshare --net true && test -w {LOCALNET}");
-    let can = Command::new("unshare")
-        .args(own)
-        .args(["sh", "-c", &try_out])
-        .output();
-    if !can.as_ref().is_ok_and(|output| output.status.success()) {
-        return println!("no network namespaces with a bridge here, {name} is not tested: {can:?}");
+    let has_bridges = || {
+        let mut trial = Command::new("unshare");
+        let trial = trial.args(own).args(["sh", "-c", &try_out]).status();
+        trial.is_ok_and(|status| status.success())
+    };
+    if !can_run("namespaces", has_bridges) {
+        return;
     }
     let test = std::env::current_exe().expect("a process knows its program");
     let mut command = Command::new("unshare");

@@ -1,5 +1,6 @@
 //! Small disks in memory, to test a full disk.
 
+use crate::skip::can_run;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -7,8 +8,6 @@ use std::process::Command;
 #[derive(Debug)]
 pub struct SmallDisk(PathBuf);
 
-/// Set where small disks can't be mounted. Skips the tests that need one.
-const NONE_TO_BE_HAD: &str = "TENURE_NO_MOUNT";
 /// Set in a process that already runs in its own namespace.
 const INSIDE: &str = "TENURE_INSIDE_NAMESPACE";
 
@@ -20,18 +19,22 @@ const INSIDE: &str = "TENURE_INSIDE_NAMESPACE";
 /// The test fails in the namespace, or no namespace can be created although the tests are not
 /// skipped.
 pub fn with_small_disks(name: &str, body: impl FnOnce()) {
-    if std::env::var_os(NONE_TO_BE_HAD).is_some() {
-        return println!("{NONE_TO_BE_HAD} is set: {name} is not tested");
-    }
     let folder = tempfile::tempdir().expect("a folder can be made");
-    if SmallDisk::try_mount(folder.path(), "1m").is_some() {
+    let mounts_here = SmallDisk::try_mount(folder.path(), "1m").is_some();
+    let unshare = ["unshare", "--user", "--map-root-user", "--mount"];
+    let mounts_inside = || {
+        let trial = [&unshare[..], &["mount", "-t", "tmpfs", "tmpfs"]].concat();
+        std::env::var_os(INSIDE).is_none() && run(&trial, folder.path())
+    };
+    if !can_run("mount", || mounts_here || mounts_inside()) {
+        return;
+    }
+    if mounts_here {
         return body();
     }
-    let inside = std::env::var_os(INSIDE).is_some();
-    assert!(!inside, "nothing can be mounted, not even in a namespace");
     let test = std::env::current_exe().expect("a process knows its program");
-    let ran = Command::new("unshare")
-        .args(["--user", "--map-root-user", "--mount"])
+    let ran = Command::new(unshare[0])
+        .args(&unshare[1..])
         .arg(test)
         .args(["--exact", name, "--nocapture"])
         .env(INSIDE, "yes")
@@ -40,8 +43,7 @@ pub fn with_small_disks(name: &str, body: impl FnOnce()) {
     let said = String::from_utf8_lossy(&ran.stdout);
     assert!(
         ran.status.success() && said.contains("1 passed"),
-        "a small disk is needed: nothing can be mounted, and in a namespace of its own the test did \
-         not pass. Where small disks can't be had at all, set {NONE_TO_BE_HAD}.\n{said}{}",
+        "in its own namespace: {said}{}",
         String::from_utf8_lossy(&ran.stderr)
     );
 }

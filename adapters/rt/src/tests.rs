@@ -1,3 +1,7 @@
+#[path = "../../../tests/src/skip.rs"]
+#[expect(unreachable_pub, reason = "the file belongs to a library")]
+mod skip;
+
 use crate::duplex;
 use crate::net::{Dialer, Exchange, Listener, Stream};
 use crate::{block_on, clock, spawn};
@@ -67,11 +71,12 @@ fn the_clock_counts_what_the_machine_slept() {
         command.args(asleep).arg(program);
         command
     };
-    if !unshare("true".as_ref())
-        .status()
-        .is_ok_and(|status| status.success())
-    {
-        return println!("no time namespaces here: not tested");
+    let has_namespaces = || {
+        let trial = unshare("true".as_ref()).status();
+        trial.is_ok_and(|status| status.success())
+    };
+    if !skip::can_run("namespaces", has_namespaces) {
+        return;
     }
     let test = std::env::current_exe().expect("a process knows its program");
     let name = "tests::the_clock_counts_what_the_machine_slept";

@@ -1,0 +1,68 @@
+//! The released versions of the program, which `tests/released/build` makes from the git history.
+
+use crate::binary::tenure;
+use crate::skip::can_run;
+use std::path::PathBuf;
+
+/// A released version.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct Release {
+    commit: &'static str,
+    level: u8,
+}
+
+impl Release {
+    /// All releases, the oldest first. Their programs may not be built: see [`Release::built`].
+    ///
+    /// # Panics
+    ///
+    /// The list of releases is damaged.
+    pub fn all() -> Vec<Self> {
+        let rows = include_str!("../released/releases.txt").lines();
+        let release = |row: &'static str| {
+            let (commit, level) = row.split_once(' ').expect("a commit and its level");
+            let level = level.parse().expect("a level is a number");
+            Self { commit, level }
+        };
+        let rows = rows.filter(|row| !row.starts_with('#'));
+        rows.map(release).collect()
+    }
+
+    /// The releases whose programs a test runs: the last one, or all with `TENURE_RELEASES=all`.
+    /// Call this once in a test. The list is empty if `TENURE_SKIP` has `releases`.
+    ///
+    /// # Panics
+    ///
+    /// One of the programs is not built.
+    pub fn built() -> Vec<Self> {
+        let mut releases = Self::all();
+        match std::env::var("TENURE_RELEASES").as_deref() {
+            Ok("all") => {}
+            Ok("last") | Err(_) => releases = releases.split_off(releases.len() - 1),
+            Ok(other) => panic!("TENURE_RELEASES is `all` or `last`, not `{other}`"),
+        }
+        let are_built = || releases.iter().all(|release| release.program().is_file());
+        match can_run("releases", are_built) {
+            true => releases,
+            false => Vec::new(),
+        }
+    }
+
+    /// The abbreviated commit, which names the release.
+    pub const fn commit(self) -> &'static str {
+        self.commit
+    }
+
+    /// The highest level of the lock machine that the release knows.
+    pub const fn level(self) -> u8 {
+        self.level
+    }
+
+    /// The path of its `tenure`: in the folder `TENURE_RELEASED`, or else in `released` of cargo's
+    /// target directory.
+    pub fn program(self) -> PathBuf {
+        let folder = std::env::var_os("TENURE_RELEASED");
+        let folder = folder.map_or_else(|| tenure().with_file_name("../released"), PathBuf::from);
+        folder.join(format!("tenure-{}", self.commit))
+    }
+}
