@@ -53,8 +53,8 @@ pub(crate) async fn healthz(context: Context, _: Box<Ignored>) -> Answered {
 
 /// `GET /readyz`: whether this server is ready. There must be a leader, this server must have
 /// applied all entries that were decided before the check, which only a linearizable read proves,
-/// and it must grant new locks. A nearly full disk does not count. The server then refuses new
-/// locks itself, but its clients must still renew theirs here.
+/// and it must take clients. A nearly full disk does not count, nor do too few members. The server
+/// then refuses new locks itself, but its clients must still renew theirs here.
 pub(crate) async fn readyz(context: Context, _: Box<Ignored>) -> Answered {
     readiness(&context).await.map(ready)
 }
@@ -73,11 +73,7 @@ async fn serves(context: &Context) -> Result<Slot, Problem> {
         Ask::Read(Query::Config)
     };
     match context.read(ask).await? {
-        Reply::Config { slot, .. } => Ok(slot),
-        Reply::Lock { slot, .. } => match context.refuses_locks().await {
-            Some(refusal) if refusal.is(codes::NOT_READY) => Err(refusal),
-            Some(_) | None => Ok(slot),
-        },
+        Reply::Config { slot, .. } | Reply::Lock { slot, .. } => Ok(slot),
         reply => Err(unexpected(reply)),
     }
 }

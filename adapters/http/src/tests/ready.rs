@@ -30,29 +30,29 @@ fn only_a_server_that_serves_is_ready() {
     });
 }
 
-/// A load balancer then sends new claims to other servers. A full disk does not count, since
-/// renewals would go elsewhere as well.
+/// Too few members and a full disk do not count, since a load balancer would send renewals elsewhere
+/// as well, and all servers may be in that state.
 #[test]
-fn a_server_that_gives_no_new_locks_is_not_ready() {
+fn a_server_is_ready_while_it_serves_the_holders_of_locks() {
     test(async {
         let alone = NotReady::Alone {
             members: 2,
             wanted: 3,
         };
-        for (failure, status) in [
-            (Failure::NotReady(alone), 503),
-            (Failure::DiskFull, 200),
-            (Failure::Busy, 200),
-        ] {
+        for failure in [Failure::NotReady(alone), Failure::DiskFull] {
             let lock = Reply::Lock {
                 view: free(),
                 slot: Slot::new(7),
                 stamp: ClusterTime::ZERO,
             };
+            // It would refuse a new lock.
             let replies = vec![vec![lock], vec![Reply::Failed(failure)]];
             let got = World::scripted(replies).await.get("/readyz").await;
-            assert_eq!(got.status.as_u16(), status, "{}", got.text);
+            assert_eq!(got.status.as_u16(), 200, "{}", got.text);
         }
+        let draining = Reply::Failed(Failure::NotReady(NotReady::Draining));
+        let world = World::scripted(vec![vec![draining]]).await;
+        assert_eq!(world.get("/readyz").await.status, 503);
     });
 }
 
