@@ -33,6 +33,7 @@ use crc32fast::Hasher;
 pub mod backup;
 mod bytes;
 pub mod damage;
+pub mod end;
 pub mod index;
 mod record;
 pub mod recovery;

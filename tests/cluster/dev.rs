@@ -209,3 +209,16 @@ fn the_command_is_dead_before_another_gets_its_lock() {
     assert_eq!(status.code(), Some(74), "{}", wrapper.output());
     members.signal(follower, Signal::CONT);
 }
+
+#[test]
+fn development_servers_with_data_make_no_other_token_key() {
+    let folder = tempfile::tempdir().expect("there is room");
+    std::fs::create_dir(folder.path().join("server-1")).expect("there is room");
+    let mut command = Command::new(tenure());
+    command.args(["serve", "--dev", "--servers", "2", "--port"]);
+    command.arg(free_ports().to_string());
+    let mut servers = Process::start(command.arg("--data").arg(folder.path()));
+    assert!(!servers.end(PATIENCE).success());
+    let output = servers.output();
+    assert!(output.contains("token.key does not exist"), "{output}");
+}

@@ -2,6 +2,7 @@
 
 mod bytes;
 mod common;
+mod data;
 mod disk;
 mod join;
 mod past;

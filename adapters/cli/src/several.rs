@@ -44,7 +44,7 @@ impl DevServers {
 
     /// The settings of one of the servers, which are numbered from 1.
     pub(crate) fn settings(&self, member: u16) -> Settings {
-        let data = self.data.join(format!("server-{member}"));
+        let data = data_of(&self.data, member);
         let key = self.data.join(KEY_FILE);
         let mut settings = Settings::dev_member(&data, self.port, member, self.count, Some(&key));
         settings.tls = self.tls;
@@ -69,11 +69,18 @@ impl DevServers {
     }
 }
 
-/// Makes the token key that several development servers share, unless it exists.
+/// The data directory of one of the servers whose common directory is `data`.
+fn data_of(data: &Path, member: u16) -> PathBuf {
+    data.join(format!("server-{member}"))
+}
+
+/// Makes the token key that several development servers share, unless it exists. If they have data, it
+/// is lost, and they say so.
 pub(crate) fn make_shared_key(data: &Path) -> Result<(), Exit> {
-    std::fs::create_dir_all(data).map_err(Exit::about(Code::System, data.display()))?;
+    tenure_server::create_private_folder(data)
+        .map_err(Exit::about(Code::System, data.display()))?;
     let path = data.join(KEY_FILE);
-    if !path.exists() {
+    if !path.exists() && !data_of(data, 1).exists() {
         key::make(&path).map_err(Exit::system)?;
     }
     Ok(())

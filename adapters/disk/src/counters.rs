@@ -1,8 +1,9 @@
 //! Counters of the disk's work, for metrics and to choose the thread that syncs.
 
 use crate::error::DiskError;
+use crate::{files, keeper, segments};
 use rustix::fs::statvfs;
-use std::fs;
+use std::io;
 use std::path::Path;
 use std::time::Duration;
 
@@ -34,7 +35,7 @@ pub struct DiskUsage {
     pub log: u64,
     /// Bytes of the snapshots, including one that is being written.
     pub snapshots: u64,
-    /// Free bytes of the file system, or 0 if it does not report them.
+    /// Free bytes of the file system.
     pub free: u64,
 }
 
@@ -43,25 +44,26 @@ impl DiskUsage {
     ///
     /// # Errors
     ///
-    /// One of its folders can't be read.
+    /// The directory or one of its folders can't be read.
     pub fn in_dir(dir: &Path) -> Result<Self, DiskError> {
         Ok(Self {
-            log: bytes_in(&dir.join("wal"))?,
-            snapshots: bytes_in(&dir.join("snap"))? + bytes_in(&dir.join("tmp"))?,
-            free: free_in(dir).unwrap_or_default(),
+            log: bytes_in(&dir.join(segments::FOLDER))?,
+            snapshots: bytes_in(&dir.join(keeper::FOLDER))?
+                + bytes_in(&dir.join(keeper::UNFINISHED))?,
+            free: free_in(dir).map_err(DiskError::io("measured", dir))?,
         })
     }
 }
 
 /// The free bytes of the file system of `folder`, for users other than root.
-pub(crate) fn free_in(folder: &Path) -> Option<u64> {
-    let found = statvfs(folder).ok()?;
-    Some(found.f_bavail.saturating_mul(found.f_frsize))
+pub(crate) fn free_in(folder: &Path) -> io::Result<u64> {
+    let found = statvfs(folder)?;
+    Ok(found.f_bavail.saturating_mul(found.f_frsize))
 }
 
 fn bytes_in(folder: &Path) -> Result<u64, DiskError> {
-    let files = fs::read_dir(folder).map_err(DiskError::io("read", folder))?;
+    let files = files::list(folder)?.into_iter();
     // Skips files that are removed meanwhile.
-    let sizes = files.filter_map(|file| file.and_then(|file| file.metadata()).ok());
+    let sizes = files.filter_map(|file| file.metadata().ok());
     Ok(sizes.map(|file| file.len()).sum())
 }

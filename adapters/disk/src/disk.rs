@@ -2,15 +2,16 @@
 
 use crate::active::Active;
 use crate::counters::Counters;
+use crate::end_file::EndFile;
 use crate::error::DiskError;
-use crate::files::Files;
+use crate::files::{Files, check_in_place};
 use crate::lock::DirectoryLock;
 use crate::segments::Segments;
 use crate::spare::Spares;
 use crate::superblock::SuperblockFile;
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -19,11 +20,15 @@ use tenure_core::entry::Entry;
 use tenure_core::ids::{Ballot, RecordNo, SegmentNo, Slot};
 use tenure_core::node::input::Space;
 use tenure_core::replica::record::Record;
+use tenure_core::wal::end::LogEnd;
+use tenure_core::wal::index::ReadPlan;
 use tenure_core::wal::superblock::{Durable, Superblock};
 use tenure_core::wal::writer::{WriteGroup, Writer};
 
 /// How many segments stay open for reading.
 const READERS_MAX: usize = 8;
+/// How often the server checks that the files that it writes to still have their names.
+const CHECK_NAMES_EVERY: Duration = Duration::from_secs(1);
 
 /// An open data directory. Dropping it waits for the segment that is being made.
 pub struct Disk {
@@ -32,6 +37,8 @@ pub struct Disk {
     pub(crate) superblock_file: Arc<SuperblockFile>,
     /// `None` while a promise writes it or a truncation has it, and after a failed write.
     pub(crate) superblock: Option<Durable>,
+    pub(crate) end_file: Arc<EndFile>,
+    pub(crate) names_checked_at: Instant,
     pub(crate) writer: Writer,
     pub(crate) active: Active,
     pub(crate) spares: Spares,
@@ -119,9 +126,23 @@ struct WrittenGroup {
     path: PathBuf,
     bytes: u64,
     through: RecordNo,
+    end: LogEnd,
+    opens_segment: bool,
+    end_file: Arc<EndFile>,
     files: Files,
     /// Keeps the directory locked, so that no process opens it while the sync can still fail.
     _lock: Arc<DirectoryLock>,
+}
+
+impl WrittenGroup {
+    /// Records that the log has reached the end of this group, which is synced.
+    fn record_end(&self, snapshot: Slot) -> Result<(), DiskError> {
+        self.end_file.record(self.end, snapshot)?;
+        if self.opens_segment {
+            self.end_file.sync()?;
+        }
+        Ok(())
+    }
 }
 
 impl Sealed {
@@ -145,6 +166,8 @@ impl Sealed {
         let synced = stored.files.sync((&stored.file, &stored.path));
         self.shared.or_fail(synced)?;
         lock(&self.shared.counters).synced(stored.bytes, began.elapsed());
+        let recorded = stored.record_end(self.shared.newest_snapshot());
+        self.shared.or_fail(recorded)?;
         self.shared.in_flight.store(false, Ordering::SeqCst);
         Ok(Some(stored.through))
     }
@@ -222,15 +245,8 @@ impl Disk {
     /// A segment can't be read, or is damaged.
     pub fn load(&mut self, from: Slot, upto: Slot) -> Result<Vec<Entry>, DiskError> {
         self.shared.check()?;
-        let mut plan = self.writer.index().plan(from, upto);
-        while let Some(piece) = plan.next_piece() {
-            let (number, offset) = (piece.segment, piece.offset);
-            let file = reader(&mut self.readers, &self.segments, number)?;
-            let bytes = self.segments.read(number, file, offset, piece.len)?;
-            let taken = plan.take(&piece, &bytes);
-            taken.map_err(DiskError::damaged(&self.dir))?;
-        }
-        Ok(plan.finish())
+        let plan = self.writer.index().plan(from, upto);
+        load(&self.dir, &self.segments, &mut self.readers, plan)
     }
 
     /// Whether the disk has room for new work. At `Space::Low` new work must be refused: only the
@@ -239,9 +255,13 @@ impl Disk {
     ///
     /// # Errors
     ///
-    /// The disk failed.
+    /// The disk failed, or a file that the server writes to was removed.
     pub fn space(&mut self) -> Result<Space, DiskError> {
         self.check()?;
+        if self.names_checked_at.elapsed() >= CHECK_NAMES_EVERY {
+            self.names_checked_at = Instant::now();
+            self.shared.or_fail(self.check_names())?;
+        }
         let is_low = self.spares.are_low();
         Ok(if is_low { Space::Low } else { Space::Enough })
     }
@@ -289,6 +309,13 @@ impl Disk {
         self.shared.or_fail(self.spares.check())
     }
 
+    fn check_names(&self) -> Result<(), DiskError> {
+        self.superblock_file.check_in_place()?;
+        let segment = self.segments.path(self.active.number());
+        check_in_place((self.active.file(), &segment))?;
+        self.end_file.check_in_place()
+    }
+
     fn need_segment(&mut self) -> Result<(), DiskError> {
         match self.spares.need() {
             Err(error) if error.is_failed_sync() => self.shared.or_fail(Err(error)),
@@ -311,6 +338,9 @@ impl Disk {
             path,
             bytes,
             through: group.through,
+            end: self.writer.end(),
+            opens_segment: group.offset == 0,
+            end_file: Arc::clone(&self.end_file),
             files: self.files.clone(),
             _lock: Arc::clone(&self._lock),
         })
@@ -321,6 +351,7 @@ impl Disk {
         let (number, file) = self.spares.take()?;
         assert!(number == wanted, "segments are used in their order");
         let path = self.segments.path(number);
+        check_in_place((&file, &path))?;
         self.active = Active::new(number, file).map_err(DiskError::io("mapped", &path))?;
         Ok(())
     }
@@ -331,6 +362,21 @@ impl Drop for Disk {
         // Before the lock is released, so that no other process finds an unfinished segment.
         self.spares.wait();
     }
+}
+
+/// Reads the entries of `plan` from the log in `dir`.
+pub(crate) fn load(
+    dir: &Path,
+    segments: &Segments,
+    readers: &mut BTreeMap<SegmentNo, File>,
+    mut plan: ReadPlan,
+) -> Result<Vec<Entry>, DiskError> {
+    while let Some(piece) = plan.next_piece() {
+        let file = reader(readers, segments, piece.segment)?;
+        let bytes = segments.read(piece.segment, file, piece.offset, piece.len)?;
+        plan.take(&piece, &bytes).map_err(DiskError::damaged(dir))?;
+    }
+    Ok(plan.finish())
 }
 
 /// The open file of segment `number`, to read from.

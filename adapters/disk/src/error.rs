@@ -4,6 +4,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use tenure_core::ids::{ClusterId, NodeId};
 use tenure_core::wal::damage::Damage;
+use tenure_core::wal::end::LogEnd;
 use tenure_core::wal::recovery::SnapshotMissing;
 use tenure_core::wal::snapshot::SnapshotDamage;
 use tenure_core::wal::superblock::SuperblockError;
@@ -24,8 +25,8 @@ pub enum DiskError {
     /// The directory already has a log.
     #[error("{0} is already a data directory")]
     AlreadyFormatted(PathBuf),
-    /// The directory has segments but no superblock, so the promises of this server are lost.
-    #[error("the data directory {0} has a log, but no superblock")]
+    /// The directory has data but no superblock, so the promises of this server are lost.
+    #[error("the data directory {0} has data, but its file `superblock` is missing")]
     SuperblockMissing(PathBuf),
     /// The superblock is invalid.
     #[error("the data directory {0}: {1}")]
@@ -69,6 +70,33 @@ pub enum DiskError {
         #[source]
         damage: Box<Damage>,
     },
+    /// The log ends before a place up to which it was synced. It is left as it is.
+    #[error(
+        "the log in {} has lost its end: it ends at {found}, and had reached {reached}",
+        dir.display()
+    )]
+    EndLost {
+        /// The directory.
+        dir: PathBuf,
+        /// Where the log ended before.
+        reached: LogEnd,
+        /// Where it ends.
+        found: LogEnd,
+    },
+    /// A small file of the directory is gone.
+    #[error("{0} is missing")]
+    FileMissing(PathBuf),
+    /// A small file of the directory has a wrong length or checksum.
+    #[error("{0} is damaged")]
+    FileDamaged(PathBuf),
+    /// A small file is whole, but another server wrote it or the superblock.
+    #[error("{0} and the superblock beside it come from different data directories")]
+    FileForeign(PathBuf),
+    /// A file that the server writes to has lost its name, so a start would not find what follows.
+    #[error(
+        "{0} was removed or replaced while the server ran. A start shows whether the data is whole"
+    )]
+    Removed(PathBuf),
     /// There is no room for a segment. Nothing was appended. New work must be refused until there
     /// is room.
     #[error("no space for {bytes} bytes at {}: {error}", path.display())]
@@ -134,16 +162,32 @@ impl DiskError {
         matches!(self.kind(), StorageFull | QuotaExceeded | FileTooLarge)
     }
 
+    /// Whether stored data is lost or changed, so that another start would fail too.
+    pub fn is_damage(&self) -> bool {
+        use ErrorKind::{InvalidData, NotFound, UnexpectedEof};
+        matches!(self.kind(), InvalidData | NotFound | UnexpectedEof)
+    }
+
+    /// Whether this user lacks the right to a file.
+    pub fn is_denied(&self) -> bool {
+        self.kind() == ErrorKind::PermissionDenied
+    }
+
     fn kind(&self) -> ErrorKind {
         match self {
             Self::Io { error, .. } | Self::Full { error, .. } => error.kind(),
             Self::Damaged { .. }
             | Self::SnapshotDamaged(..)
             | Self::SnapshotRefused(..)
+            | Self::EndLost { .. }
+            | Self::FileDamaged(_)
+            | Self::FileForeign(_)
             | Self::Superblock(..) => ErrorKind::InvalidData,
-            Self::SnapshotMissing(..) | Self::NotFormatted(_) | Self::SuperblockMissing(_) => {
-                ErrorKind::NotFound
-            }
+            Self::SnapshotMissing(..)
+            | Self::NotFormatted(_)
+            | Self::SuperblockMissing(_)
+            | Self::FileMissing(_)
+            | Self::Removed(_) => ErrorKind::NotFound,
             Self::InUse(_) => ErrorKind::ResourceBusy,
             Self::AlreadyFormatted(_) => ErrorKind::AlreadyExists,
             Self::OtherCluster { .. }

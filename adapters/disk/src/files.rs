@@ -4,21 +4,49 @@ use crate::error::{DiskError, SYNCED};
 use crate::trace::FileEvent;
 use bytes::Bytes;
 use rustix::fs::{Advice, fadvise};
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::SyncSender;
+
+/// The mode of new files. A data directory has all names, values and items, so it is closed to other
+/// accounts.
+pub const FILE_MODE: u32 = 0o600;
+const FOLDER_MODE: u32 = 0o700;
 
 /// Creates, writes, syncs, renames and removes files, and reports each step to the trace.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Files {
     trace: Option<SyncSender<FileEvent>>,
+    is_read_only: bool,
 }
 
 impl Files {
     pub(crate) const fn new(trace: Option<SyncSender<FileEvent>>) -> Self {
-        Self { trace }
+        Self {
+            trace,
+            is_read_only: false,
+        }
+    }
+
+    /// For a directory that must not change.
+    pub(crate) const fn read_only() -> Self {
+        Self {
+            trace: None,
+            is_read_only: true,
+        }
+    }
+
+    pub(crate) const fn is_read_only(&self) -> bool {
+        self.is_read_only
+    }
+
+    /// Opens an existing file.
+    pub(crate) fn open(&self, path: &Path) -> Result<File, DiskError> {
+        let mut options = OpenOptions::new();
+        let opened = options.read(true).write(!self.is_read_only).open(path);
+        opened.map_err(DiskError::io("opened", path))
     }
 
     /// Reports that a group was stored into the active segment.
@@ -34,7 +62,8 @@ impl Files {
     pub(crate) fn create(&self, path: &Path) -> Result<File, DiskError> {
         let mut options = OpenOptions::new();
         let made = options.read(true).write(true).create(true).truncate(true);
-        let file = made.open(path).map_err(DiskError::io("made", path))?;
+        let made = made.mode(FILE_MODE).open(path);
+        let file = made.map_err(DiskError::io("made", path))?;
         self.tell(|| FileEvent::Created(path.to_owned()));
         Ok(file)
     }
@@ -99,10 +128,30 @@ impl Files {
     }
 }
 
-/// Opens an existing file for reading and writing.
-pub(crate) fn open(path: &Path) -> Result<File, DiskError> {
-    let opened = OpenOptions::new().read(true).write(true).open(path);
-    opened.map_err(DiskError::io("opened", path))
+/// Creates a folder that only its owner can enter, unless it exists. Folders above it get the usual
+/// mode.
+///
+/// # Errors
+///
+/// A system call failed.
+pub fn create_private_folder(folder: &Path) -> io::Result<()> {
+    folder.parent().map_or(Ok(()), fs::create_dir_all)?;
+    let mut builder = DirBuilder::new();
+    builder.recursive(true).mode(FOLDER_MODE).create(folder)
+}
+
+/// Checks that an open file still has its name. The kernel keeps the names of open files in memory,
+/// so this does not wait for the disk.
+pub(crate) fn check_in_place((file, path): (&File, &Path)) -> Result<(), DiskError> {
+    let id = |found: fs::Metadata| (found.dev(), found.ino());
+    let open = file.metadata().map_err(DiskError::io("found", path))?;
+    match fs::metadata(path).map(id) {
+        Ok(named) if named == id(open) => Ok(()),
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            Err(DiskError::io("found", path)(error))
+        }
+        Ok(_) | Err(_) => Err(DiskError::Removed(path.to_owned())),
+    }
 }
 
 /// Tells the kernel how to cache the whole file.
@@ -110,8 +159,11 @@ pub(crate) fn advise((file, path): (&File, &Path), advice: Advice) -> Result<(),
     fadvise(file, 0, None, advice).map_err(|error| DiskError::io("advised", path)(error.into()))
 }
 
-/// The paths of the entries of a folder.
+/// The paths of the entries of a folder. A missing folder has none.
 pub(crate) fn list(folder: &Path) -> Result<Vec<PathBuf>, DiskError> {
     let paths = fs::read_dir(folder).and_then(|all| all.map(|entry| Ok(entry?.path())).collect());
-    paths.map_err(DiskError::io("read", folder))
+    match paths {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        paths => paths.map_err(DiskError::io("read", folder)),
+    }
 }

@@ -10,13 +10,13 @@
 
 use crate::disk::DiskState;
 use crate::error::DiskError;
-use crate::files::{self, Files, advise};
+use crate::files::{self, Files, advise, create_private_folder};
 use crate::lock::DirectoryLock;
 use crate::truncation::Truncation;
 use bytes::Bytes;
 use rustix::fs::Advice;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
+use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -26,7 +26,9 @@ use tenure_core::machine::Machine;
 use tenure_core::wal::snapshot::{Contents, END_BYTES, Encoder, SnapshotReader, chunks_at_end};
 
 /// The folder of the snapshots in a data directory.
-const FOLDER: &str = "snap";
+pub(crate) const FOLDER: &str = "snap";
+/// The folder of a snapshot that is being written.
+pub(crate) const UNFINISHED: &str = "tmp";
 /// How many snapshots are kept: the newest, and the one before, from which the log continues.
 const KEPT: usize = 2;
 /// A snapshot is synced in steps while it is written. The sync of a group goes to the same disk, so
@@ -82,10 +84,29 @@ impl SnapshotFiles {
         shared: Arc<DiskState>,
         lock: Arc<DirectoryLock>,
     ) -> Result<Self, DiskError> {
-        let keeper = Self {
+        let keeper = Self::of(dir, cluster, files, shared, lock);
+        keeper.make_folders()?;
+        for path in files::list(&keeper.unfinished)? {
+            keeper.files.remove(&path)?;
+        }
+        // A killed process may have left a name that is only in the cache. It is treated as
+        // durable, so the folder is synced first.
+        keeper.files.sync_folder(&keeper.folder)?;
+        Ok(keeper)
+    }
+
+    /// The snapshots in `dir`, as they are.
+    pub(crate) fn of(
+        dir: &Path,
+        cluster: ClusterId,
+        files: Files,
+        shared: Arc<DiskState>,
+        lock: Arc<DirectoryLock>,
+    ) -> Self {
+        Self {
             cluster,
             folder: dir.join(FOLDER),
-            unfinished: dir.join("tmp"),
+            unfinished: dir.join(UNFINISHED),
             files,
             shared,
             writing: None,
@@ -94,18 +115,15 @@ impl SnapshotFiles {
             damaged: BTreeSet::new(),
             let_go: Vec::new(),
             _lock: lock,
-        };
-        for folder in [&keeper.folder, &keeper.unfinished] {
-            fs::create_dir_all(folder).map_err(DiskError::io("made", folder))?;
         }
-        keeper.files.sync_folder(dir)?;
-        for path in files::list(&keeper.unfinished)? {
-            keeper.files.remove(&path)?;
+    }
+
+    fn make_folders(&self) -> Result<(), DiskError> {
+        for folder in [&self.folder, &self.unfinished] {
+            create_private_folder(folder).map_err(DiskError::io("made", folder))?;
         }
-        // A killed process may have left a name that is only in the cache. It is treated as
-        // durable, so the folder is synced first.
-        keeper.files.sync_folder(&keeper.folder)?;
-        Ok(keeper)
+        let dir = self.folder.parent();
+        dir.map_or(Ok(()), |dir| self.files.sync_folder(dir))
     }
 
     /// Adds a chunk to the snapshot that is being written. The chunk with index 0 begins a new
@@ -330,6 +348,10 @@ impl SnapshotFiles {
     }
 
     fn begin(&self, slot: Slot) -> Result<UnfinishedSnapshot, DiskError> {
+        // If they were removed, this snapshot may be the only way to save the state.
+        if !(self.folder.exists() && self.unfinished.exists()) {
+            self.make_folders()?;
+        }
         let path = self.unfinished.join(format!("{slot}.snap"));
         let file = self.files.create(&path)?;
         let (encoder, header) = Encoder::begin(self.cluster, slot);

@@ -3,6 +3,7 @@
 //! ```text
 //! DIR/LOCK             locked while a server runs on DIR
 //! DIR/superblock       four copies, 64 KiB apart
+//! DIR/log-end          how far the log has reached
 //! DIR/wal/00000001.seg the log's segments: 1 MiB, then each twice the one before, up to 64 MiB
 //! DIR/wal/*.new        a segment that is being filled with zeros; thrown away at a start
 //! DIR/snap/*.snap      whole snapshots
@@ -25,6 +26,7 @@
 mod active;
 mod counters;
 mod disk;
+mod end_file;
 mod error;
 mod files;
 mod keeper;
@@ -40,9 +42,20 @@ mod truncation;
 pub use counters::{Counters, DiskUsage};
 pub use disk::{Counting, Disk, Sealed};
 pub use error::DiskError;
+pub use files::{FILE_MODE, create_private_folder};
 pub use keeper::{Kept, SnapshotFiles};
 pub use lock::DirectoryLock;
-pub use opening::{DiskOptions, Opening, Owner};
+pub use opening::{DiskOptions, Opening, Owner, StoredLog};
 pub use tenure_core::node::input::Space;
 pub use trace::FileEvent;
 pub use truncation::Truncation;
+
+/// The files and folders that this crate keeps in a data directory.
+pub const NAMES: [&str; 6] = [
+    lock::NAME,
+    opening::SUPERBLOCK,
+    end_file::NAME,
+    segments::FOLDER,
+    keeper::FOLDER,
+    keeper::UNFINISHED,
+];

@@ -1,12 +1,18 @@
 //! The lock that allows one server for each data directory.
 
 use crate::error::DiskError;
+use crate::files::FILE_MODE;
 use std::fs::{File, OpenOptions, TryLockError};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
-/// A locked data directory, which no other process can open.
+pub(crate) const NAME: &str = "LOCK";
+
+/// A locked data directory, which no other process can open. The directory itself is locked, since
+/// its file `LOCK` can be removed; and that file, since version 0.1 knows only this.
 #[derive(Debug)]
-pub struct DirectoryLock(File);
+pub struct DirectoryLock(Vec<File>);
 
 impl DirectoryLock {
     /// Locks the directory until the value is dropped.
@@ -15,15 +21,34 @@ impl DirectoryLock {
     ///
     /// Another process has locked it, or a system call failed.
     pub fn take(dir: &Path) -> Result<Self, DiskError> {
-        let path = dir.join("LOCK");
-        let mut options = OpenOptions::new();
-        let opened = options.create(true).truncate(false).write(true).open(&path);
-        let file = opened.map_err(DiskError::io("opened", &path))?;
-        match file.try_lock() {
-            Ok(()) => Ok(Self(file)),
-            Err(TryLockError::WouldBlock) => Err(DiskError::InUse(dir.to_owned())),
-            Err(TryLockError::Error(error)) => Err(DiskError::io("locked", &path)(error)),
+        let mut lock = Self(Vec::new());
+        lock.add(dir, dir, File::open(dir))?;
+        let (path, mut options) = (dir.join(NAME), OpenOptions::new());
+        options.create(true).truncate(false).write(true);
+        lock.add(dir, &path, options.mode(FILE_MODE).open(&path))?;
+        Ok(lock)
+    }
+
+    /// Like [`DirectoryLock::take`], without a change of the directory.
+    pub(crate) fn take_for_reading(dir: &Path) -> Result<Self, DiskError> {
+        let mut lock = Self(Vec::new());
+        lock.add(dir, dir, File::open(dir))?;
+        let path = dir.join(NAME);
+        match File::open(&path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => {}
+            opened => lock.add(dir, &path, opened)?,
         }
+        Ok(lock)
+    }
+
+    fn add(&mut self, dir: &Path, path: &Path, opened: io::Result<File>) -> Result<(), DiskError> {
+        let file = opened.map_err(DiskError::io("opened", path))?;
+        file.try_lock().map_err(|error| match error {
+            TryLockError::WouldBlock => DiskError::InUse(dir.to_owned()),
+            TryLockError::Error(error) => DiskError::io("locked", path)(error),
+        })?;
+        self.0.push(file);
+        Ok(())
     }
 }
 
@@ -31,6 +56,8 @@ impl Drop for DirectoryLock {
     fn drop(&mut self) {
         // Unlocks explicitly. Closing the file is not enough: a child between its fork and its exec
         // has the file open too, and with it the lock. After an error the close has to do.
-        drop(self.0.unlock());
+        for file in &self.0 {
+            drop(file.unlock());
+        }
     }
 }

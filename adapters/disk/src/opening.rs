@@ -2,9 +2,10 @@
 
 use crate::active::Active;
 use crate::disk::{Disk, DiskState};
+use crate::end_file::{self, EndFile, check_end};
 use crate::error::DiskError;
-use crate::files::Files;
-use crate::keeper::SnapshotFiles;
+use crate::files::{self, Files, create_private_folder};
+use crate::keeper::{self, SnapshotFiles};
 use crate::lock::DirectoryLock;
 use crate::segments::Segments;
 use crate::spare::{AHEAD, Spares};
@@ -12,19 +13,24 @@ use crate::superblock::SuperblockFile;
 use crate::trace::FileEvent;
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs::File;
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tenure_core::ids::{ClusterId, Incarnation, NodeId, SegmentNo, SnapshotId};
 use tenure_core::machine::Machine;
 use tenure_core::replica::record::Recovered;
-use tenure_core::wal::recovery::{Floor, Recovery, Tail};
+use tenure_core::wal::end::Reached;
+use tenure_core::wal::recovery::{Floor, Recovery, Tail, has_only_stray_bytes};
 use tenure_core::wal::superblock::{self, Durable, Superblock};
 use tenure_core::wal::{LogIdentity, Sizes};
+
+pub use reading::StoredLog;
+
+mod reading;
 
 /// The server to which a data directory belongs.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -68,12 +74,13 @@ impl Disk {
     ///
     /// # Errors
     ///
-    /// The superblock can't be read, or is invalid.
+    /// The superblock can't be read, is invalid, or is missing beside other data.
     pub fn owner(dir: &Path) -> Result<Option<Owner>, DiskError> {
-        if !Self::is_formatted(dir) {
-            return Ok(None);
+        match check_formatted(dir) {
+            Err(DiskError::NotFormatted(_)) => return Ok(None),
+            checked => checked?,
         }
-        let file = SuperblockFile::open(&dir.join(SUPERBLOCK), Files::default())?;
+        let file = SuperblockFile::open(&dir.join(SUPERBLOCK), Files::read_only())?;
         let found = file.read(dir, Duration::ZERO)?;
         let LogIdentity { cluster, node, .. } = found.superblock().identity;
         Ok(Some(Owner { cluster, node }))
@@ -109,8 +116,9 @@ impl Disk {
     ) -> Result<(), DiskError> {
         let files = Files::new(options.trace.clone());
         let segments = Segments::of(dir, files.clone());
-        let made = fs::create_dir_all(segments.folder());
-        made.map_err(DiskError::io("made", segments.folder()))?;
+        for folder in [dir, segments.folder()] {
+            create_private_folder(folder).map_err(DiskError::io("made", folder))?;
+        }
         let lock = Arc::new(DirectoryLock::take(dir)?);
         if Self::is_formatted(dir) {
             return Err(DiskError::AlreadyFormatted(dir.to_owned()));
@@ -169,11 +177,20 @@ pub struct Opening {
     segments: Segments,
     file: SuperblockFile,
     superblock: Durable,
+    /// What an earlier start has left in the directory at least, if that is known.
+    reached: Option<Reached>,
     shared: Arc<DiskState>,
     keeper: SnapshotFiles,
     newest: Option<SnapshotId>,
     /// The log above the newest snapshot, if it was already read.
-    log: Option<Result<Tail, DiskError>>,
+    log: Option<Result<ReadLog, DiskError>>,
+}
+
+/// A log that was read to its end.
+struct ReadLog {
+    tail: Tail,
+    /// Segments that count as empty, although the disk has changed a few of their bytes.
+    to_erase: Vec<SegmentNo>,
 }
 
 impl Opening {
@@ -186,11 +203,13 @@ impl Opening {
     pub fn begin(dir: &Path, owner: Owner, options: DiskOptions) -> Result<Self, DiskError> {
         let files = Files::new(options.trace.clone());
         let segments = Segments::of(dir, files.clone());
-        check_formatted(dir, &segments)?;
+        check_formatted(dir)?;
         let lock = Arc::new(DirectoryLock::take(dir)?);
         let file = SuperblockFile::open(&dir.join(SUPERBLOCK), files.clone())?;
         let pending = file.read(dir, options.since_1970)?;
-        check_owner(dir, owner, pending.superblock().identity)?;
+        let identity = pending.superblock().identity;
+        check_owner(dir, owner, identity)?;
+        let reached = EndFile::read(dir, identity.incarnation)?;
         let superblock = file.write(pending)?;
         let shared = Arc::new(DiskState::default());
         let keeper = SnapshotFiles::open(dir, owner.cluster, files, shared.clone(), lock.clone())?;
@@ -202,6 +221,7 @@ impl Opening {
             segments,
             file,
             superblock,
+            reached,
             shared,
             keeper,
             newest,
@@ -212,6 +232,12 @@ impl Opening {
     /// The newest snapshot in the directory.
     pub const fn newest(&self) -> Option<SnapshotId> {
         self.newest
+    }
+
+    /// Whether the directory records the end of its log. It does once it was opened, unless that was
+    /// by version 0.1.
+    pub const fn knows_log_end(&self) -> bool {
+        self.reached.is_some()
     }
 
     /// The superblock.
@@ -243,7 +269,9 @@ impl Opening {
     fn recovery_above(&self, whole: Option<SnapshotId>) -> Result<Recovery, DiskError> {
         let superblock = self.superblock();
         let slot = |id: Option<SnapshotId>| id.map(|id| id.slot).unwrap_or_default();
-        let floor = Floor::of(superblock, slot(whole), slot(self.newest));
+        let stored = self.reached.map(|reached| reached.snapshot);
+        let named = slot(self.newest).max(stored.unwrap_or_default());
+        let floor = Floor::of(superblock, slot(whole), named);
         let floor =
             floor.map_err(|missing| DiskError::SnapshotMissing(self.dir.clone(), missing))?;
         Ok(Recovery::new(superblock, self.options.sizes, floor))
@@ -282,18 +310,20 @@ impl Opening {
     ///
     /// # Errors
     ///
-    /// The log begins above the snapshot, or is damaged; or a system call failed.
+    /// The log begins above the snapshot, is damaged, or has lost its end; or a system call failed.
     pub fn finish(mut self) -> Result<(Disk, SnapshotFiles, Recovered), DiskError> {
-        let whole = self.newest.filter(|id| self.keeper.is_whole(*id));
-        // Fails if no snapshot covers the removed part of the log, even if the log was read.
-        let recovery = self.recovery_above(whole)?;
-        let read = self.log.take();
-        let superblock = self.superblock.superblock();
-        let tail =
-            read.unwrap_or_else(|| recover(&self.dir, &self.segments, superblock, recovery))?;
-        let first = superblock.first_segment;
-        let found = settle(&self.segments, &tail, first, self.options.sizes)?;
-        let (recovered, writer) = tail.done();
+        let log = self.read_log()?;
+        check_end(&self.dir, self.reached, log.tail.end())?;
+        let first = self.superblock().first_segment;
+        let found = settle(&self.segments, &log, first, self.options.sizes)?;
+        let reached = Reached {
+            incarnation: self.superblock().identity.incarnation,
+            end: log.tail.end(),
+            snapshot: self.shared.newest_snapshot(),
+        };
+        let files = Files::new(self.options.trace);
+        let end_file = EndFile::open(&self.dir, reached, files.clone())?;
+        let (recovered, writer) = log.tail.done();
         let number = writer.segment();
         let active = Active::new(number, self.segments.open(number)?);
         let active = active.map_err(DiskError::io("mapped", &self.segments.path(number)))?;
@@ -304,32 +334,49 @@ impl Opening {
             segments: self.segments,
             superblock_file: Arc::new(self.file),
             superblock: Some(self.superblock),
+            end_file: Arc::new(end_file),
+            names_checked_at: Instant::now(),
             writer,
             active,
             spares,
             readers: BTreeMap::new(),
             shared: self.shared,
-            files: Files::new(self.options.trace),
+            files,
             _lock: self.lock,
         };
         // A trailing seal protects the last recovered records.
         disk.seal()?.sync()?;
         Ok((disk, self.keeper, recovered))
     }
+
+    /// Reads the log above the snapshot that was read, unless [`Opening::beside_log`] has.
+    fn read_log(&mut self) -> Result<ReadLog, DiskError> {
+        let whole = self.newest.filter(|id| self.keeper.is_whole(*id));
+        // Fails if no snapshot covers the removed part of the log, even if the log was read.
+        let recovery = self.recovery_above(whole)?;
+        let read = self.log.take();
+        read.unwrap_or_else(|| recover(&self.dir, &self.segments, self.superblock(), recovery))
+    }
 }
 
-const SUPERBLOCK: &str = "superblock";
+pub(crate) const SUPERBLOCK: &str = "superblock";
 const UNFINISHED: &str = "superblock.new";
 
-fn check_formatted(dir: &Path, segments: &Segments) -> Result<(), DiskError> {
-    if Disk::is_formatted(dir) {
+fn check_formatted(dir: &Path) -> Result<(), DiskError> {
+    // A directory that this user may not enter does not count as empty.
+    let exists = dir.join(SUPERBLOCK).try_exists();
+    if exists.map_err(DiskError::io("read", dir))? {
         return Ok(());
     }
-    let unfinished = dir.join(UNFINISHED).exists() || !segments.folder().is_dir();
-    if unfinished || segments.list()?.is_empty() {
-        return Err(DiskError::NotFormatted(dir.to_owned()));
+    let segments = Segments::of(dir, Files::read_only());
+    let snapshots = dir.join(keeper::FOLDER);
+    let has_data = dir.join(end_file::NAME).exists()
+        || (segments.folder().is_dir() && !segments.list()?.is_empty())
+        || (snapshots.is_dir() && !files::list(&snapshots)?.is_empty());
+    if has_data && !dir.join(UNFINISHED).exists() {
+        return Err(DiskError::SuperblockMissing(dir.to_owned()));
     }
-    Err(DiskError::SuperblockMissing(dir.to_owned()))
+    Err(DiskError::NotFormatted(dir.to_owned()))
 }
 
 /// Checks that the directory belongs to this server.
@@ -357,8 +404,9 @@ fn recover(
     segments: &Segments,
     superblock: &Superblock,
     mut recovery: Recovery,
-) -> Result<Tail, DiskError> {
+) -> Result<ReadLog, DiskError> {
     let damaged = DiskError::damaged(dir);
+    let mut to_erase = Vec::new();
     for number in segments.list()? {
         let next = recovery.next_segment();
         if number < superblock.first_segment {
@@ -367,20 +415,29 @@ fn recover(
         if number != next {
             return Err(damaged(recovery.hole(next)));
         }
-        let bytes = segments.read_from_disk(number)?;
+        let mut bytes = segments.read_from_disk(number)?;
+        if has_only_stray_bytes(&bytes) {
+            bytes.fill(0);
+            to_erase.push(number);
+        }
         recovery.segment(number, &bytes).map_err(damaged)?;
     }
-    recovery.finish().map_err(damaged)
+    let tail = recovery.finish().map_err(damaged)?;
+    Ok(ReadLog { tail, to_erase })
 }
 
 /// Makes the end of the log safe, and removes segments that an interrupted truncation left before
 /// its beginning. Returns the usable spare segments after its end.
 fn settle(
     segments: &Segments,
-    tail: &Tail,
+    ReadLog { tail, to_erase }: &ReadLog,
     first: SegmentNo,
     sizes: Sizes,
 ) -> Result<Vec<(SegmentNo, File)>, DiskError> {
+    segments.settle_names()?;
+    for number in to_erase {
+        segments.zero(*number, 0, segments.len(*number)?)?;
+    }
     if let Some(zero) = tail.zero {
         segments.zero(zero.segment, zero.offset, zero.len)?;
     }
@@ -388,7 +445,7 @@ fn settle(
     let synced = segments.open(tail.sync)?.sync_data();
     synced.map_err(DiskError::io("synced", &segments.path(tail.sync)))?;
     let mut spares = Vec::with_capacity(AHEAD);
-    let mut next = tail.spare;
+    let (mut next, mut unused) = (tail.spare, Vec::new());
     for number in segments.list()? {
         if (first..tail.spare).contains(&number) {
             continue;
@@ -398,8 +455,12 @@ fn settle(
             spares.push((number, segments.open(number)?));
             next = number.next();
         } else {
-            segments.remove(number)?;
+            unused.push(number);
         }
+    }
+    // The last one first, so that a crash leaves no gap.
+    for number in unused.into_iter().rev() {
+        segments.remove(number)?;
     }
     Ok(spares)
 }

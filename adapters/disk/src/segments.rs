@@ -15,6 +15,9 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use tenure_core::ids::SegmentNo;
 
+/// The folder of the segments in a data directory.
+pub(crate) const FOLDER: &str = "wal";
+
 /// Zeros are written one page at a time. Larger writes leave larger folios in the page cache, and
 /// each later sync of 4 KiB would write a whole folio (190 to 270 µs instead of 30).
 const PAGE: [u8; 4096] = [0; 4096];
@@ -33,7 +36,7 @@ pub(crate) struct Segments {
 impl Segments {
     pub(crate) fn of(dir: &Path, files: Files) -> Self {
         Self {
-            folder: dir.join("wal"),
+            folder: dir.join(FOLDER),
             files,
         }
     }
@@ -46,27 +49,37 @@ impl Segments {
         self.folder.join(format!("{:08}.seg", number.get()))
     }
 
-    /// The existing segments, in the order of their numbers. Removes unfinished ones.
+    /// The existing segments, in the order of their numbers.
     pub(crate) fn list(&self) -> Result<Vec<SegmentNo>, DiskError> {
-        let mut numbers = Vec::new();
-        for path in files::list(&self.folder)? {
-            let extension = path.extension().and_then(|name| name.to_str());
-            let stem = path.file_stem().and_then(|name| name.to_str());
-            let number = stem.and_then(|stem| stem.parse().ok());
-            match (extension, number) {
-                (Some("seg"), Some(number)) => numbers.push(SegmentNo::new(number)),
-                (Some("new"), Some(_)) => self.files.remove(&path)?,
-                (Some(_) | None, _) => {}
-            }
+        let named = self.named("seg")?.into_iter();
+        Ok(named.map(|(number, _)| number).collect())
+    }
+
+    /// Removes unfinished segments, and makes the names of the others durable: a killed process may
+    /// have left one only in the cache.
+    pub(crate) fn settle_names(&self) -> Result<(), DiskError> {
+        for (_, path) in self.named("new")? {
+            self.files.remove(&path)?;
         }
-        numbers.sort();
-        Ok(numbers)
+        self.files.sync_folder(&self.folder)
+    }
+
+    /// The files whose names are a number and this extension, in the order of their numbers.
+    fn named(&self, extension: &str) -> Result<Vec<(SegmentNo, PathBuf)>, DiskError> {
+        let numbered = |path: PathBuf| {
+            let number = path.file_stem()?.to_str()?.parse().ok()?;
+            (path.extension()? == extension).then_some((SegmentNo::new(number), path))
+        };
+        let paths = files::list(&self.folder)?.into_iter();
+        let mut named: Vec<_> = paths.filter_map(numbered).collect();
+        named.sort();
+        Ok(named)
     }
 
     /// Whether the system reports that this many bytes are free. Quotas and reserved blocks can
     /// make the answer wrong either way: a no saves the attempt, and a yes promises nothing.
     pub(crate) fn may_hold(&self, bytes: u64) -> bool {
-        free_in(&self.folder).is_none_or(|free| free >= bytes)
+        !free_in(&self.folder).is_ok_and(|free| free < bytes)
     }
 
     /// Makes a segment: writes zeros to every byte, syncs the file, and then gives it its name.
@@ -99,7 +112,7 @@ impl Segments {
 
     pub(crate) fn open(&self, number: SegmentNo) -> Result<File, DiskError> {
         let path = self.path(number);
-        let file = files::open(&path)?;
+        let file = self.files.open(&path)?;
         calm(&file, &path)?;
         Ok(file)
     }
@@ -117,7 +130,9 @@ impl Segments {
     pub(crate) fn read_from_disk(&self, number: SegmentNo) -> Result<Vec<u8>, DiskError> {
         let path = self.path(number);
         let file = self.open(number)?;
-        file.sync_data().map_err(DiskError::io("synced", &path))?;
+        if !self.files.is_read_only() {
+            file.sync_data().map_err(DiskError::io("synced", &path))?;
+        }
         advise((&file, &path), Advice::DontNeed)?;
         self.read(number, &file, 0, self.len(number)?)
     }

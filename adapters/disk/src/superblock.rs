@@ -34,7 +34,7 @@ impl SuperblockFile {
     }
 
     pub(crate) fn open(path: &Path, files: Files) -> Result<Self, DiskError> {
-        let (file, path) = (files::open(path)?, path.to_owned());
+        let (file, path) = (files.open(path)?, path.to_owned());
         Ok(Self { file, path, files })
     }
 
@@ -56,6 +56,10 @@ impl SuperblockFile {
         }
         let opened = open(copies.each_ref().map(Vec::as_slice), since_1970);
         opened.map_err(|error| DiskError::Superblock(dir.to_owned(), error))
+    }
+
+    pub(crate) fn check_in_place(&self) -> Result<(), DiskError> {
+        files::check_in_place((&self.file, &self.path))
     }
 
     /// Writes a change to one copy after the other, and syncs each before the next.

@@ -4,9 +4,11 @@
 //! the data of one server, and its restore. So fences are raised in one place.
 
 use crate::key;
+use rustix::fs::{Mode, OFlags};
 use std::fs::File;
-use std::io::{self, BufReader, Read};
+use std::io::{self, BufReader, Read, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use tenure_core::config::Shared;
 use tenure_core::ids::{Fence, Seed};
 use tenure_core::machine::snapshot::{Restore, RestoreError};
@@ -42,7 +44,9 @@ enum BackupProblem {
     #[error(transparent)]
     Content(#[from] RestoreError),
     #[error(transparent)]
-    Clock(#[from] WrongClock),
+    Clock(WrongClock),
+    #[error("{0}")]
+    FromFuture(String),
 }
 
 /// A backup that was read to its end and checked.
@@ -60,8 +64,24 @@ impl Backup {
     ///
     /// The file can't be read, is no backup, or is damaged.
     pub fn read(path: &Path) -> Result<Self, BackupError> {
+        Self::checked(path, open(path).and_then(|file| read(&file)))
+    }
+
+    /// Like [`Backup::read`], for an open file. Messages call it `name`.
+    ///
+    /// # Errors
+    ///
+    /// As for [`Backup::read`].
+    pub fn read_open(file: &File, name: &Path) -> Result<Self, BackupError> {
+        Self::checked(name, read(file))
+    }
+
+    fn checked(
+        path: &Path,
+        read: Result<(BackupHeader, Machine), BackupProblem>,
+    ) -> Result<Self, BackupError> {
         let path = path.to_owned();
-        match read(&path) {
+        match read {
             Ok((header, machine)) => Ok(Self {
                 path,
                 header,
@@ -81,6 +101,21 @@ impl Backup {
         self.machine.granted_fence()
     }
 
+    /// Copies the backup into the empty file `to`, with a date that lies `age` back. An earlier date
+    /// stays: it only raises the fences of a restore.
+    ///
+    /// # Errors
+    ///
+    /// A system call failed.
+    pub fn copy_with_age(&self, age: Duration, to: &mut File) -> io::Result<()> {
+        let mut header = self.header;
+        header.taken = header.taken.min(clock::since_1970().saturating_sub(age));
+        let mut from = File::open(&self.path)?;
+        head(&mut from)?;
+        to.write_all(&header.encode())?;
+        io::copy(&mut from, to).map(drop)
+    }
+
     /// The first state of the new cluster `genesis`, whose token keys are `secrets`. Logs what is
     /// lost.
     pub(crate) fn restore(
@@ -91,12 +126,16 @@ impl Backup {
         let mut losses = self.losses();
         losses.extend(self.loss_of_key(secrets));
         let (taken, now) = (self.header.taken, clock::since_1970());
+        let from_future = self.later_than(now);
         let successor = self
             .machine
             .succeeded_by(genesis, RestoreTimes { taken, now });
         let successor = successor.map_err(|error| BackupError {
             path: self.path,
-            problem: error.into(),
+            problem: match error {
+                WrongClock::Behind => BackupProblem::FromFuture(from_future),
+                WrongClock::Ahead => BackupProblem::Clock(error),
+            },
         })?;
         for loss in losses {
             tracing::warn!(%loss, "a backup is restored");
@@ -126,13 +165,20 @@ fn head(file: &mut impl Read) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-fn read(path: &Path) -> Result<(BackupHeader, Machine), BackupProblem> {
-    let file = File::open(path)?;
+/// Opens a file at once. The usual way would wait for the writer of a named pipe.
+fn open(path: &Path) -> Result<File, BackupProblem> {
+    let flags = OFlags::RDONLY | OFlags::NONBLOCK | OFlags::CLOEXEC;
+    let opened = rustix::fs::open(path, flags, Mode::empty());
+    Ok(opened.map_err(io::Error::from)?.into())
+}
+
+fn read(mut file: &File) -> Result<(BackupHeader, Machine), BackupProblem> {
     let metadata = file.metadata()?;
     if !metadata.is_file() {
         return Err(BackupProblem::NoFile);
     }
     let snapshot_bytes = metadata.len().saturating_sub(HEADER_BYTES as u64);
+    file.rewind()?;
     let mut file = BufReader::new(file);
     let mut bytes = head(&mut file)?;
     let header = BackupHeader::decode(&bytes)?;

@@ -1,6 +1,7 @@
 //! Restores the state from the data directory: the newest snapshot, and the log after it.
 
 use crate::server::StartError;
+use crate::{members_file, modes};
 use std::path::Path;
 use tenure_core::config::Shared;
 use tenure_core::ids::Seed;
@@ -9,20 +10,14 @@ use tenure_core::machine::{Form, Limits};
 use tenure_core::node::snapshots::Restored;
 use tenure_core::replica::record::Recovered;
 use tenure_core::wal::superblock::Superblock;
-use tenure_disk::{Disk, DiskError, DiskOptions, Opening, Owner, SnapshotFiles};
+use tenure_disk::{Disk, DiskError, DiskOptions, Opening, Owner, SnapshotFiles, StoredLog};
 use tenure_rt::clock;
 
 /// An open data directory, with the state that its log and its newest snapshot hold.
 type Opened = (Disk, SnapshotFiles, Recovered, Option<Restored>);
 
-/// Opens the data directory, which must belong to this owner. `form` says how much of the state to
-/// restore.
-pub(crate) fn open(
-    dir: &Path,
-    owner: Owner,
-    seed: Seed,
-    form: fn(&Superblock) -> Form,
-) -> Result<Opened, StartError> {
+/// Opens the data directory, which must belong to this owner.
+pub(crate) fn open(dir: &Path, owner: Owner, seed: Seed) -> Result<Opened, StartError> {
     let options = DiskOptions {
         since_1970: clock::since_1970(),
         ..DiskOptions::default()
@@ -30,8 +25,11 @@ pub(crate) fn open(
     let mut opening = Opening::begin(dir, owner, options)?;
     let newest = opening.newest().map(tracing::field::display);
     tracing::info!(newest, "the data directory is being opened");
+    // Version 0.1 makes neither file at its first start, and this one makes `peers` first.
+    let has_peers = opening.knows_log_end();
+    members_file::open_peers(dir, opening.superblock().identity, has_peers)?;
     let restored = opening.beside_log(|opening| {
-        let restored = restore(opening, seed, form(opening.superblock()))?;
+        let restored = restore(opening, seed, form_of(opening.superblock()))?;
         if let Some(Restored { id, .. }) = &restored {
             tracing::info!(%id, "the newest snapshot is being restored");
         }
@@ -39,7 +37,36 @@ pub(crate) fn open(
     })?;
     let (disk, keeper, recovered) = opening.finish()?;
     tracing::info!(decided = %recovered.decided, bytes = recovered.bytes, "the log is being checked");
+    modes::close_to_others(dir);
     Ok((disk, keeper, recovered, restored))
+}
+
+/// Reads the whole state from a data directory that was opened for reading. A quorum-only server
+/// keeps no locks in memory, but its disk has them all.
+pub(crate) fn read(
+    mut opening: Opening,
+    seed: Seed,
+) -> Result<(StoredLog, Recovered, Option<Restored>), DiskError> {
+    let restored = opening.beside_log(|opening| restore(opening, seed, Form::Full))?;
+    let (log, recovered) = opening.finish_reading()?;
+    Ok((log, recovered, restored))
+}
+
+/// Checks the data of a stopped server as its start would, and changes nothing. Returns whether
+/// there is any.
+///
+/// # Errors
+///
+/// A server runs on the directory, or could not start with it.
+pub fn check_data(dir: &Path) -> Result<bool, StartError> {
+    let mut opening = match Opening::begin_reading(dir) {
+        Err(DiskError::NotFormatted(_)) => return Ok(false),
+        opening => opening?,
+    };
+    members_file::load_peers(dir, opening.superblock().identity, opening.knows_log_end())?;
+    opening.read_snapshot(|_| Ok(()))?;
+    opening.finish_reading()?.0.check_end()?;
+    Ok(true)
 }
 
 fn restore(opening: &mut Opening, seed: Seed, form: Form) -> Result<Option<Restored>, DiskError> {
@@ -60,7 +87,7 @@ fn restore(opening: &mut Opening, seed: Seed, form: Form) -> Result<Option<Resto
 }
 
 /// The part of the state that this server keeps in the epoch of its superblock.
-pub(crate) fn form_of(superblock: &Superblock) -> Form {
+fn form_of(superblock: &Superblock) -> Form {
     let membership = superblock.membership.clone();
     // An unreadable configuration is reported later, when the first configuration itself is needed.
     let genesis = || Shared::parse(&superblock.config).map(|genesis| genesis.membership());

@@ -5,8 +5,9 @@ use crate::files;
 use std::io;
 use std::path::Path;
 use tenure_core::bootstrap::BootstrapRecord;
+use tenure_disk::DiskError;
 
-const NAME: &str = "founding";
+pub(crate) const NAME: &str = "founding";
 const UNFINISHED: &str = "founding.new";
 
 /// The stored record, if there is one.
@@ -14,13 +15,15 @@ const UNFINISHED: &str = "founding.new";
 /// # Errors
 ///
 /// The file exists but is damaged. It may have contained a promise of this server.
-pub(crate) fn load(dir: &Path) -> io::Result<Option<BootstrapRecord>> {
-    let path = dir.join(NAME);
-    let load = || {
-        let record = files::read(&path)?.map(|bytes| BootstrapRecord::parse(&bytes));
-        record.transpose().map_err(io::Error::other)
-    };
-    load().map_err(|error| io::Error::other(format!("{}: {error}", path.display())))
+pub(crate) fn load(dir: &Path) -> Result<Option<BootstrapRecord>, DiskError> {
+    let (doing, path) = ("read", dir.join(NAME));
+    match files::read(&path) {
+        Ok(bytes) => {
+            let record = bytes.map(|bytes| BootstrapRecord::parse(&bytes));
+            record.transpose().map_err(|_| DiskError::FileDamaged(path))
+        }
+        Err(error) => Err(DiskError::Io { doing, path, error }),
+    }
 }
 
 /// Stores a record. It is durable when the function returns.
@@ -70,10 +73,7 @@ mod tests {
         bytes[9] ^= 1;
         std::fs::write(dir.join(NAME), bytes).expect("there is room");
         let error = load(dir).expect_err("it is damaged").to_string();
-        assert!(
-            error.contains("founding") && error.contains("checksum"),
-            "{error}"
-        );
+        assert!(error.ends_with("founding is damaged"), "{error}");
         remove(dir);
         remove(dir);
         assert_eq!(load(dir).expect("it is gone"), None);

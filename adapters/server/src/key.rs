@@ -6,7 +6,8 @@
 //! Tokens of both are accepted; new tokens are computed from the first one. `new` will be computed
 //! from later, and `old` was until the last step.
 
-use crate::settings::TokenKey;
+use crate::server::StartError;
+use crate::settings::{ClusterSource, Settings, TokenKey};
 use rustix::fs::{XattrFlags, getxattr, setxattr};
 use rustix::io::Errno;
 use std::ffi::OsStr;
@@ -19,6 +20,7 @@ use std::time::Duration;
 use tenure_core::node::{Second, Secrets};
 use tenure_core::token::from_hex;
 use tenure_core::values::{self, bare};
+use tenure_disk::{Disk, FILE_MODE, create_private_folder};
 use tenure_http::ask::{Ask, ask_there};
 use tenure_rt::clock;
 use tenure_rt::net::Dialer;
@@ -37,14 +39,15 @@ pub enum TokenKeyError {
     /// The file cannot be read or created.
     #[error("token key {0}: {1}")]
     Io(PathBuf, io::Error),
-    /// The file is missing, although the cluster's servers share the key. Only an operator can know
-    /// where the others have it.
+    /// The file is missing. Only an operator can know whether there is a copy.
     #[error(
-        "token key {0} does not exist: copy it from another server, or create it with `tenure token-key {0}`"
+        "token key {0} does not exist: put it back, or copy it from another server. Only for a new cluster, \
+         or if every copy is lost, create one with `tenure token-key {0}`: the tokens, API keys and ca.crt \
+         of another key do not work with it"
     )]
     Missing(PathBuf),
     /// The file has other content.
-    #[error("token key {0}: {1}")]
+    #[error("token key {0}: {1}. Put a whole one there, or copy it from another server")]
     Garbage(PathBuf, Wrong),
     /// Another step of the rotation is next. The text says what the file has, and what to do.
     #[error("token key {0} has {1}")]
@@ -81,17 +84,33 @@ pub(crate) fn in_data(data: &Path) -> PathBuf {
     data.join("token.key")
 }
 
-/// Reads the token key. If this is the only server of a cluster, the first start creates it.
+/// Reads the token key.
 ///
 /// # Errors
 ///
 /// The file is missing or unreadable.
 pub fn load(key: &TokenKey) -> Result<Secrets, TokenKeyError> {
-    match key {
-        TokenKey::Shared(path) if !path.exists() => Err(TokenKeyError::Missing(path.clone())),
-        TokenKey::Own(path) if !path.exists() => make(path),
-        TokenKey::Shared(path) | TokenKey::Own(path) => read(path),
+    match key.path() {
+        path if path.exists() => read(path),
+        path => Err(TokenKeyError::Missing(path.to_owned())),
     }
+}
+
+/// Creates the key of a server that is about to found a cluster alone, unless it has one. This comes
+/// before its data, so a server with data and without a key has lost it.
+pub(crate) fn make_for_new_cluster(settings: &Settings) -> Result<(), StartError> {
+    let founds = matches!(
+        settings.origin,
+        ClusterSource::Bootstrap(_) | ClusterSource::Dev(_)
+    );
+    if let TokenKey::Own(path) = &settings.token_key
+        && founds
+        && !path.exists()
+        && Disk::owner(&settings.data)?.is_none()
+    {
+        keep(path, &Secrets::new(draw()?))?;
+    }
+    Ok(())
 }
 
 /// The ID of the token keys. It is the same on all servers with the same file, and does not reveal
@@ -152,13 +171,13 @@ fn put(path: &Path, secrets: &Secrets) -> io::Result<()> {
     linked.and(removed).and_then(|()| sync_folder(path))
 }
 
-/// Stores the key that this server got from the cluster, in the same way as [`make`].
+/// Stores a key in the same way as [`make`], and creates its folder if needed.
 ///
 /// # Errors
 ///
 /// The file exists already, or cannot be written.
 pub(crate) fn keep(path: &Path, secrets: &Secrets) -> Result<(), TokenKeyError> {
-    let folder = path.parent().map_or(Ok(()), fs::create_dir_all);
+    let folder = path.parent().map_or(Ok(()), create_private_folder);
     let kept = folder.and_then(|()| put(path, secrets));
     kept.map_err(failed(path))
 }
@@ -179,7 +198,7 @@ pub(crate) fn text(secrets: &Secrets) -> String {
 
 fn write(path: &Path, secrets: &Secrets) -> io::Result<()> {
     let mut options = OpenOptions::new();
-    let new = options.write(true).create_new(true).mode(0o600);
+    let new = options.write(true).create_new(true).mode(FILE_MODE);
     let mut file = new.open(path)?;
     file.write_all(text(secrets).as_bytes())?;
     file.sync_all()

@@ -35,7 +35,7 @@ use tenure_rt::net::{Dialer, Listener, is_local, resolve};
 use tenure_rt::sync::watch;
 use tenure_rt::tls::{Given, IssueError, Port};
 use tenure_rt::{clock, descriptors, select, spawn};
-use tenure_tcp::{Contacts, Finder, Mesh, native};
+use tenure_tcp::{Contacts, Finder, Mesh, StorePeers, native};
 
 pub use error::StartError;
 
@@ -91,8 +91,7 @@ impl Server {
         let listening = Listening::begin(settings).await?;
         let (listening, early, owner) = first_start(settings, listening, report).await?;
         let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
-        let (disk, keeper, recovered, restored) =
-            boot::open(&settings.data, owner, seed, boot::form_of)?;
+        let (disk, keeper, recovered, restored) = boot::open(&settings.data, owner, seed)?;
         let secrets = key::load(&settings.token_key)?;
         let (listening, security) = listening.secured(early, &secrets, settings)?;
 
@@ -102,14 +101,13 @@ impl Server {
         let config = &seen(owner.node, &genesis, newest.as_ref(), &recovered);
         report.opened(config, &disk, recovered.boot);
         let contacts = contacts(settings, newest.as_ref());
-        let handshake = handshake(settings, &disk, config, recovered.boot)?;
+        let (handshake, store) = admission(settings, &disk, config, recovered.boot)?;
         let (publisher, published) = tenure_host::publish(config.clone());
-        let data = settings.data.clone();
         let mesh = Mesh::start(
             (contacts, security.dialer()),
             published.clone(),
             handshake,
-            Box::new(move |peers| members_file::save_peers(&data, peers)),
+            store,
             listening.peers,
             sender.clone(),
         );
@@ -226,6 +224,7 @@ async fn first_start(
     listening: Listening,
     report: &Reporter,
 ) -> Result<(Listening, Option<Security>, Owner), StartError> {
+    key::make_for_new_cluster(settings)?;
     let secure = |secrets| listening.security(&secrets, settings);
     let early = first::known_key(settings)?.map(secure).transpose()?;
     let listening = match early.is_some() || !listening.has_tls {
@@ -427,19 +426,20 @@ fn seen(me: NodeId, genesis: &Shared, newest: Option<&Shared>, recovered: &Recov
 }
 
 /// Admits peers. A peer that was admitted earlier must still have the same data directory.
-fn handshake(
+fn admission(
     settings: &Settings,
     disk: &Disk,
     config: &Config,
     boot: Boot,
-) -> Result<PeerHandshake, StartError> {
-    let incarnation = disk.superblock().map(|block| block.identity.incarnation);
-    let mut handshake = PeerHandshake::new(config.clone(), incarnation.unwrap_or_default(), boot);
-    let known = members_file::load_peers(&settings.data)?;
-    for (node, incarnation) in known {
+) -> Result<(PeerHandshake, StorePeers), StartError> {
+    let own = disk.superblock().map(|block| block.identity);
+    let (own, data) = (own.unwrap_or_default(), settings.data.clone());
+    let mut handshake = PeerHandshake::new(config.clone(), own.incarnation, boot);
+    for (node, incarnation) in members_file::open_peers(&data, own, true)? {
         handshake.remember(node, incarnation, Boot::new(0));
     }
-    Ok(handshake)
+    let store: StorePeers = Box::new(move |peers| members_file::save_with_own(&data, own, peers));
+    Ok((handshake, store))
 }
 
 /// Addresses of the other members: those of the file, which may be newer than the log, and the

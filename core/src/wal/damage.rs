@@ -85,9 +85,21 @@ pub enum Problem {
     /// A segment's header is wrong.
     #[error("the segment header is wrong: {0}")]
     SegmentHeader(&'static str),
-    /// A segment is missing, or is empty although a later one is not.
-    #[error("the segment is missing or empty, but a later one is not")]
+    /// A segment that the log needs is missing or empty.
+    #[error("the segment is missing or empty")]
     Missing,
+    /// A segment is empty although a later one is not.
+    #[error("the segment is empty, but segment {used} is not: one of the two is damaged")]
+    EmptyBefore {
+        /// The later segment.
+        used: SegmentNo,
+    },
+    /// The file of a segment was cut off or extended.
+    #[error("the segment has {len} bytes, which is not the length of any segment")]
+    SegmentLength {
+        /// The length of the file.
+        len: u64,
+    },
     /// A record's entry cannot be decoded.
     #[error("the record has an invalid entry: {0}")]
     Entry(#[from] EntryError),

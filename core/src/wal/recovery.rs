@@ -4,18 +4,30 @@ use self::group::{BrokenGroup, GroupStart, IntactGroup, Segment};
 use self::winners::Winners;
 use super::bytes::{crc_over, is_zero, part, round_up, u64_of, usize_of, written_end};
 use super::damage::{Damage, Problem};
+use super::end::LogEnd;
 use super::index::{GroupExtent, SlotIndex};
 use super::record::CheckedRecord;
 use super::seal::End;
 use super::segment::SegmentHeader;
 use super::superblock::Superblock;
 use super::writer::{Position, Writer};
-use super::{SECTOR_BYTES, Sizes};
+use super::{SECTOR_BYTES, SEGMENT_BYTES_MIN, Sizes};
 use crate::ids::{Lsn, SegmentNo, Slot};
 use crate::replica::record::Recovered;
 
 mod group;
 mod winners;
+
+/// The header of a segment alone has sixty times as many bytes that are not zero.
+const STRAY_BYTES_MAX: usize = 64;
+
+/// Whether a segment would be all zero but for a few bytes that the disk has changed. No group was
+/// ever synced to it, so the host may set it to zero and treat it as empty.
+pub fn has_only_stray_bytes(segment: &[u8]) -> bool {
+    let sectors = segment.chunks(SECTOR_BYTES).filter(|bytes| !is_zero(bytes));
+    let stray = sectors.flatten().filter(|byte| **byte != 0);
+    (1..=STRAY_BYTES_MAX).contains(&stray.take(STRAY_BYTES_MAX + 1).count())
+}
 
 /// The state in which the log ended.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -59,6 +71,11 @@ pub struct Tail {
 }
 
 impl Tail {
+    /// The place behind the last group that counts.
+    pub fn end(&self) -> LogEnd {
+        self.writer.end()
+    }
+
     /// Confirms that the end of the log is safe, and returns what was recovered.
     pub fn done(self) -> (Recovered, Writer) {
         (self.recovered, self.writer)
@@ -153,6 +170,10 @@ impl Recovery {
             "segments are handed in one after another"
         );
         self.next = number.next();
+        let len = u64_of(bytes.len());
+        if len < SEGMENT_BYTES_MIN || !bytes.len().is_multiple_of(SECTOR_BYTES) {
+            return Err(damage_of(number, Problem::SegmentLength { len }));
+        }
         if is_zero(bytes) {
             if self.begins_late(number) {
                 // The log was truncated to this segment only after its header was synced.
@@ -161,12 +182,12 @@ impl Recovery {
             self.empty.get_or_insert(number);
             if self.at.is_none() {
                 let identity = &self.superblock.identity;
-                self.at = Some(Position::fresh(identity, number, u64_of(bytes.len())));
+                self.at = Some(Position::fresh(identity, number, len));
             }
             return Ok(());
         }
         if let Some(segment) = self.empty {
-            return Err(missing(segment));
+            return Err(damage_of(segment, Problem::EmptyBefore { used: number }));
         }
         if let Some(dropped) = &self.dropped {
             return Err(dropped.damage.clone());
@@ -211,10 +232,7 @@ impl Recovery {
             // The earlier segments are gone, but the header remembers where they ended.
             None if late => SegmentHeader::decode(part(bytes, 0, SECTOR_BYTES))
                 .and_then(|header| header.believe(&identity, number, segment_bytes))
-                .map_err(|problem| Damage {
-                    problem,
-                    ..missing(number)
-                }),
+                .map_err(|problem| damage_of(number, problem)),
             None => Ok(Position::fresh(&identity, number, segment_bytes)),
         }
     }
@@ -381,10 +399,15 @@ impl Recovery {
 }
 
 fn missing(segment: SegmentNo) -> Damage {
+    damage_of(segment, Problem::Missing)
+}
+
+/// Damage of a segment as a whole.
+fn damage_of(segment: SegmentNo, problem: Problem) -> Damage {
     Damage {
         segment,
         offset: 0,
         slot: None,
-        problem: Problem::Missing,
+        problem,
     }
 }

@@ -346,7 +346,9 @@ fn a_missing_or_empty_segment_is_named() {
         let mut empty = log.image.clone();
         empty.segment(number).fill(0);
         let damage = empty.recover().unwrap_err();
-        assert_eq!((damage.segment, damage.problem), (number, Problem::Missing));
+        let used = number.next();
+        assert_eq!(damage.segment, number);
+        assert_eq!(damage.problem, Problem::EmptyBefore { used });
     }
     let nothing = Image::default().recover().unwrap_err();
     assert_eq!(nothing.problem, Problem::Missing);

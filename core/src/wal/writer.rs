@@ -1,6 +1,7 @@
 //! Gathers records into groups. One sync makes a group durable.
 
 use super::bytes::{crc_over, is_zero, part, round_up, u32_of, u64_of, usize_of};
+use super::end::LogEnd;
 use super::index::{GroupExtent, SlotIndex};
 use super::record::{HEAD_BYTES, RecordHeader, RecordKind, record_bytes};
 use super::seal::{End, Seal, SealEntry, Summary, ZeroRun, payload_bytes_max};
@@ -211,6 +212,14 @@ impl Writer {
     /// The segment that the last group was written to.
     pub fn segment(&self) -> SegmentNo {
         self.at.segment
+    }
+
+    /// The place behind the last group.
+    pub fn end(&self) -> LogEnd {
+        LogEnd {
+            segment: self.at.segment,
+            offset: self.at.offset,
+        }
     }
 
     /// The number and the size of the segment after the current one.

@@ -3,8 +3,9 @@
 use super::{save, snapshot};
 use std::fs;
 use std::path::Path;
-use std::process::Output;
+use std::process::{Command, Output};
 use std::time::{Duration, SystemTime};
+use tenure_tests::binary::tenure;
 use tenure_tests::members::{Members, PATIENCE};
 use tenure_tests::process::Process;
 
@@ -34,6 +35,9 @@ fn a_failed_save_leaves_the_last_backup_and_a_damaged_one_is_not_restored() {
     assert_refused(&snapshot(&from_data, &link), 2, "a regular file");
     let device = snapshot(&["status"], Path::new("/dev/null"));
     assert_refused(&device, 1, "a regular file");
+    let pipe = old.path().join("pipe");
+    let made = Command::new("mkfifo").arg(&pipe).status();
+    assert!(made.expect("it runs").success());
     old.kill(1);
     let gone = ["save", "--endpoints", &old.client(1).to_string()];
     assert_refused(&snapshot(&gone, &file), 75, "");
@@ -42,6 +46,7 @@ fn a_failed_save_leaves_the_last_backup_and_a_damaged_one_is_not_restored() {
     assert_refused(&snapshot(&from_data, &file), 78, "has no data of a server");
     assert_eq!(fs::read(&file).expect("it is there"), bytes);
 
+    assert_no_restore(&old, &pipe, "a regular file");
     let mut flipped = bytes.clone();
     flipped[bytes.len() / 2] ^= 1;
     let damaged = old.path().join("damaged");
@@ -92,7 +97,7 @@ fn a_backup_that_fails_for_lost_servers_names_the_next_source() {
 
 /// For the commands, a log that was written tomorrow is the same as a clock that was set back.
 #[test]
-fn a_recovery_is_refused_by_a_clock_that_is_earlier_than_the_log_of_the_survivor() {
+fn a_backup_from_the_future_is_restored_only_after_its_age_is_set() {
     let mut old = Members::found(1);
     old.kill(1);
     let data = old.data(1);
@@ -105,4 +110,30 @@ fn a_recovery_is_refused_by_a_clock_that_is_earlier_than_the_log_of_the_survivor
     let (file, _) = save(&old, ["--data", &data.to_string_lossy()]);
     fs::remove_dir_all(&data).expect("it is there");
     assert_no_restore(&old, &file, "clock is earlier than the backup");
+    assert_refused(&snapshot(&["status"], &file), 0, "snapshot set-age FILE");
+    let mut set_age = Command::new(tenure());
+    set_age.args(["snapshot", "set-age"]).arg(&file).arg("1h");
+    assert!(set_age.output().expect("it runs").status.success());
+    assert_eq!(snapshot(&["status"], &file).stderr, b"");
+    Members::restored(1, &file, &old.path().join("token.key"));
+}
+
+#[test]
+fn standard_output_gets_a_whole_backup_or_nothing() {
+    let mut old = Members::found(1);
+    let (file, endpoint) = (old.path().join("saved"), old.client(1).to_string());
+    let data = old.data(1).to_string_lossy().into_owned();
+    let to_stdout = |from: [&str; 2]| snapshot(&["save", from[0], from[1]], Path::new("-"));
+    let (running, in_use) = (
+        to_stdout(["--endpoints", &endpoint]),
+        to_stdout(["--data", &data]),
+    );
+    assert_refused(&in_use, 71, "stop the server first");
+    assert_eq!(in_use.stdout, b"");
+    old.kill(1);
+    for saved in [running, to_stdout(["--data", &data])] {
+        assert_refused(&saved, 0, "Keep it separately");
+        fs::write(&file, saved.stdout).expect("there is room");
+        assert_refused(&snapshot(&["status"], &file), 0, "");
+    }
 }

@@ -81,11 +81,13 @@ fn every_crash_image_gives_the_synced_groups_and_at_most_the_next() {
     let (mut images, mut kept_whole) = (0, 0);
     for (index, event) in trace.iter().enumerate() {
         match event {
-            FileEvent::Renamed { to, .. } => {
+            FileEvent::Renamed { to, .. } if !to.ends_with("log-end") => {
                 files.0.insert(to.clone(), vec![0; 64 << 10]);
             }
-            // The superblock is copied as it is at the end. `images.rs` tests it in every state.
+            // The superblock is copied as it is at the end, and `log-end` is left out. `images.rs`
+            // tests them in every state.
             FileEvent::Created(_)
+            | FileEvent::Renamed { .. }
             | FileEvent::Written { .. }
             | FileEvent::FileSynced(_)
             | FileEvent::Removed(_)

@@ -67,6 +67,8 @@ fn a_directory_in_use_is_named() {
         format!("the data directory {path} is in use by another server")
     );
     assert_eq!(io::Error::from(refused).kind(), io::ErrorKind::ResourceBusy);
+    fs::remove_file(dir.path().join("LOCK")).unwrap();
+    assert!(matches!(open(dir.path()), Err(DiskError::InUse(_))));
     drop(disk);
     assert!(open(dir.path()).is_ok());
 }
@@ -228,6 +230,60 @@ fn what_was_never_finished_is_thrown_away() {
     assert!(spare.exists());
     drop(open(dir.path()).unwrap());
     assert!(!stray.exists() && spare.exists());
+}
+
+/// A process that was killed after it had named a segment has left that name only in the cache.
+#[test]
+fn the_names_of_the_segments_are_synced_before_one_is_written_to() {
+    let dir = TempDir::new().unwrap();
+    format(dir.path());
+    let (trace, events) = std::sync::mpsc::sync_channel(1000);
+    let options = DiskOptions {
+        trace: Some(trace),
+        ..tiny()
+    };
+    drop(Disk::open(dir.path(), OWNER, options).unwrap());
+    // The next segment is made meanwhile, which syncs the folder too.
+    let wal = dir.path().join("wal");
+    let mut before = events.try_iter().take_while(|event| match event {
+        FileEvent::Created(path) | FileEvent::Stored { path, .. } => !path.starts_with(&wal),
+        _ => true,
+    });
+    assert!(before.any(|event| event == FileEvent::FolderSynced(wal.clone())));
+}
+
+#[test]
+fn a_flipped_bit_in_a_spare_segment_is_erased() {
+    let dir = TempDir::new().unwrap();
+    let mut disk = fresh(dir.path());
+    let spare = dir.path().join("wal/00000003.seg");
+    while !spare.exists() {
+        disk.space().unwrap();
+        std::thread::yield_now();
+    }
+    drop(disk);
+    let mut bytes = fs::read(&spare).unwrap();
+    let last = bytes.len() - 1;
+    bytes[last] = 1;
+    fs::write(&spare, &bytes).unwrap();
+    drop(open(dir.path()).unwrap());
+    assert!(fs::read(&spare).unwrap().iter().all(|byte| *byte == 0));
+    // A whole sector may be what is left of a group.
+    bytes[..512].fill(1);
+    fs::write(&spare, &bytes).unwrap();
+    let refused = open(dir.path()).err().unwrap().to_string();
+    assert!(refused.contains("but segment 3 is not"), "{refused}");
+}
+
+#[test]
+fn nothing_is_stored_into_a_spare_segment_that_was_removed() {
+    let dir = TempDir::new().unwrap();
+    let mut disk = fresh(dir.path());
+    disk.close().unwrap();
+    let spare = dir.path().join("wal/00000002.seg");
+    fs::remove_file(&spare).unwrap();
+    let failed = (1..20).find_map(|slot| put(&mut disk, slot, &accepted(slot, 3000)).err());
+    assert!(matches!(failed, Some(DiskError::Removed(path)) if path == spare));
 }
 
 /// A process that opened it before the end of that sync would miss a failure.

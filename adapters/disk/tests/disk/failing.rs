@@ -87,8 +87,8 @@ fn a_promise_whose_sync_fails_once_is_never_acknowledged() {
 #[test]
 fn a_spare_segment_that_is_not_synced_ends_it() {
     let name = "failing::a_spare_segment_that_is_not_synced_ends_it";
-    // The first sync of the folder belongs to the first segment.
-    while_it_fails(name, &["2 data/wal", "1 00000002.new"], spare_is_not_synced);
+    // The first sync of the folder belongs to the first segment, and the second to the opening.
+    while_it_fails(name, &["3 data/wal", "1 00000002.new"], spare_is_not_synced);
 }
 
 /// A server that gets another role opens its disk again in the same process, perhaps before the
@@ -96,7 +96,7 @@ fn a_spare_segment_that_is_not_synced_ends_it() {
 #[test]
 fn a_spare_segment_that_is_not_synced_is_told_at_the_end() {
     let name = "failing::a_spare_segment_that_is_not_synced_is_told_at_the_end";
-    while_it_fails(name, &["2 data/wal", "1 00000002.new"], || {
+    while_it_fails(name, &["3 data/wal", "1 00000002.new"], || {
         let dir = TempDir::new().unwrap();
         let mut disk = opened(&dir.path().join("data"));
         let failed = disk.close().expect_err("it was not synced");

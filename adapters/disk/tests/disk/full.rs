@@ -16,16 +16,15 @@ struct SmallDisk {
     dir: TempDir,
 }
 
-/// Set where small disks can't be mounted. Leaves out the tests that need one.
-const NONE_TO_BE_HAD: &str = "TENURE_NO_MOUNT";
 /// Set in a process that already runs in its own namespace.
 const INSIDE: &str = "TENURE_INSIDE_NAMESPACE";
 
 /// Runs `body` with a small disk. Without the right to mount, the test with this name runs again in
 /// its own namespace.
 fn on_small_disk(name: &str, bytes: u64, body: impl FnOnce(&SmallDisk)) {
-    if std::env::var_os(NONE_TO_BE_HAD).is_some() {
-        return println!("{NONE_TO_BE_HAD} is set: {name} is not tested");
+    // Whether a disk can be mounted shows below.
+    if !crate::skip::can_run("mount", || true) {
+        return;
     }
     match SmallDisk::mount(bytes) {
         Ok(small) => body(&small),
@@ -46,7 +45,7 @@ fn again_inside(name: &str, error: rustix::io::Errno) {
     assert!(
         ran.status.success() && said.contains("1 passed"),
         "a small disk is needed: nothing can be mounted ({error}), and in a namespace of its own the \
-         test did not pass. Where small disks can't be had at all, set {NONE_TO_BE_HAD}.\n{said}{}",
+         test did not pass. Where small disks can't be had at all, set TENURE_SKIP=mount.\n{said}{}",
         String::from_utf8_lossy(&ran.stderr)
     );
 }

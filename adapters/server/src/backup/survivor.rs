@@ -1,7 +1,6 @@
 //! Makes a backup from the data directory of a stopped server, which needs no majority.
 
 use super::mark_of;
-use crate::server::StartError;
 use crate::{boot, key};
 use std::fs::{self, File};
 use std::io::{self, Seek as _, Write as _};
@@ -10,11 +9,11 @@ use std::time::{Duration, UNIX_EPOCH};
 use tenure_core::config::{Membership, Shared};
 use tenure_core::entry::EntryKind;
 use tenure_core::ids::{ClusterId, Seed, SnapshotId};
-use tenure_core::machine::{Form, Machine};
+use tenure_core::machine::Machine;
 use tenure_core::replica::record::Recovered;
 use tenure_core::wal::backup::{BackupHeader, HEADER_BYTES};
 use tenure_core::wal::snapshot::Encoder;
-use tenure_disk::{Disk, DiskError};
+use tenure_disk::{DiskError, Opening};
 use tenure_rt::clock;
 
 /// Why a data directory gives no backup.
@@ -26,50 +25,50 @@ pub enum SurvivorError {
     /// A server runs on the directory.
     #[error("{0}: stop the server first, or leave out --data to ask the running cluster")]
     InUse(DiskError),
+    /// This user may not read the directory.
+    #[error("{0}. Run the command as the user that runs the server, or as root")]
+    Denied(DiskError),
     /// The directory is damaged or unreadable.
     #[error("{0}. Use the data directory of another server, or an earlier backup")]
-    Data(StartError),
+    Data(String),
     /// The backup can't be written.
     #[error(transparent)]
     Io(#[from] io::Error),
 }
 
-impl From<StartError> for SurvivorError {
-    fn from(error: StartError) -> Self {
+impl From<DiskError> for SurvivorError {
+    fn from(error: DiskError) -> Self {
         match error {
-            StartError::DataInUse(error) => Self::InUse(error),
-            error => Self::Data(error),
+            DiskError::NotFormatted(dir) => Self::Empty(dir),
+            DiskError::InUse(_) => Self::InUse(error),
+            error if error.is_denied() => Self::Denied(error),
+            error => Self::Data(error.to_string()),
         }
     }
 }
 
-impl From<DiskError> for SurvivorError {
-    fn from(error: DiskError) -> Self {
-        StartError::from(error).into()
-    }
-}
-
-/// Writes a backup of all that the stopped server in `dir` has into the empty file `to`. The server
-/// can be started again afterwards.
+/// Writes a backup of all that the stopped server in `dir` has into the empty file `to`, and changes
+/// nothing in `dir`. Returns a warning if the backup may lack changes that the server had stored.
 ///
 /// # Errors
 ///
 /// See [`SurvivorError`].
-pub fn save_from(dir: &Path, to: &mut File) -> Result<(), SurvivorError> {
+pub fn save_from(dir: &Path, to: &mut File) -> Result<Option<String>, SurvivorError> {
     let empty = || SurvivorError::Empty(dir.to_owned());
-    let owner = Disk::owner(dir)?.ok_or_else(empty)?;
+    let opening = Opening::begin_reading(dir)?;
+    let superblock = opening.superblock().clone();
+    let cluster = superblock.identity.cluster;
     // A restore refuses a clock that is earlier than `taken`. So a clock that was set back must not
     // give this time, or the new fences would begin just above those of this server.
     let taken = clock::since_1970().max(last_write(dir).unwrap_or_default());
     let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
-    // A quorum-only server keeps no locks in memory, but its disk has them all.
-    let (mut disk, _, recovered, restored) = boot::open(dir, owner, seed, |_| Form::Full)?;
+    let (mut log, recovered, restored) = boot::read(opening, seed)?;
     let mut machine = match restored {
         Some(restored) => restored.machine,
-        None => Machine::seeded(seed).in_cluster(genesis(dir, &disk)?),
+        None => Machine::seeded(seed).in_cluster(genesis(dir, &superblock.config)?),
     };
     while machine.applied() < recovered.decided {
-        let entries = disk.load(machine.applied().next(), recovered.decided)?;
+        let entries = log.load(machine.applied().next(), recovered.decided)?;
         assert!(!entries.is_empty(), "recovery found every decided entry");
         for entry in entries {
             machine.apply(machine.applied().next(), &entry, &mut Vec::new());
@@ -82,14 +81,16 @@ pub fn save_from(dir: &Path, to: &mut File) -> Result<(), SurvivorError> {
     let secrets = key::read(&key::in_data(dir));
     to.write_all(&[0; HEADER_BYTES])?;
     let header = BackupHeader {
-        cluster: owner.cluster,
-        id: write_snapshot(&mut machine, owner.cluster, to)?,
+        cluster,
+        id: write_snapshot(&mut machine, cluster, to)?,
         taken,
         token_key: secrets.ok().as_ref().map(mark_of),
         undecided,
     };
     to.rewind()?;
-    Ok(to.write_all(&header.encode())?)
+    to.write_all(&header.encode())?;
+    let warning = |error| format!("{error}. The backup may lack the last changes of this server");
+    Ok(log.check_end().err().map(warning))
 }
 
 /// When the log in the data directory `dir` was last written, since 1970.
@@ -99,9 +100,9 @@ fn last_write(dir: &Path) -> Option<Duration> {
     times.max()?.duration_since(UNIX_EPOCH).ok()
 }
 
-fn genesis(dir: &Path, disk: &Disk) -> Result<Shared, StartError> {
-    let bytes = disk.superblock().map_or(&[][..], |block| &block.config);
-    Shared::parse(bytes).map_err(|error| StartError::Config(dir.to_owned(), error))
+fn genesis(dir: &Path, config: &[u8]) -> Result<Shared, SurvivorError> {
+    let invalid = |error| SurvivorError::Data(format!("{}: {error}", dir.display()));
+    Shared::parse(config).map_err(invalid)
 }
 
 /// Applies the entries that the server accepted, as a new leader would. Returns how many of them are

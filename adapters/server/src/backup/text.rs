@@ -1,16 +1,43 @@
 //! What a backup contains and what its restore loses, in words for operators.
 
 use super::{Backup, mark_of};
+use std::time::Duration;
 use tenure_core::node::Secrets;
+use tenure_rt::clock;
 use time::UtcDateTime;
+
+/// A backup that is dated no further ahead than this needs no warning: a restore can wait so long.
+const CLOCK_TOLERANCE: Duration = Duration::from_mins(1);
+
+/// A time since 1970, as RFC 3339 writes it.
+fn date(since_1970: Duration) -> String {
+    let seconds = i64::try_from(since_1970.as_secs()).unwrap_or(i64::MAX);
+    let at = UtcDateTime::from_unix_timestamp(seconds).unwrap_or(UtcDateTime::MAX);
+    let (hour, minute, second) = at.as_hms();
+    format!("{}T{hour:02}:{minute:02}:{second:02}Z", at.date())
+}
 
 impl Backup {
     /// When the backup was made, as RFC 3339 writes it.
     pub fn taken(&self) -> String {
-        let seconds = i64::try_from(self.header.taken.as_secs()).unwrap_or(i64::MAX);
-        let at = UtcDateTime::from_unix_timestamp(seconds).unwrap_or(UtcDateTime::MAX);
-        let (hour, minute, second) = at.as_hms();
-        format!("{}T{hour:02}:{minute:02}:{second:02}Z", at.date())
+        date(self.header.taken)
+    }
+
+    /// A warning if this machine would not restore the backup because of its date.
+    pub fn clock_warning(&self) -> Option<String> {
+        let now = clock::since_1970();
+        (self.header.taken > now + CLOCK_TOLERANCE).then(|| self.later_than(now))
+    }
+
+    /// What it means that the backup is dated after `now`, and what to do.
+    pub(super) fn later_than(&self, now: Duration) -> String {
+        format!(
+            "this machine's clock is earlier than the backup ({} and {}), which prevents a restore: fences \
+             could repeat. Set the clock that is wrong. If that is the server's, also run `tenure snapshot \
+             set-age FILE TIME`, with at least the true age of the backup, such as 48h",
+            date(now),
+            self.taken()
+        )
     }
 
     /// How many records of each kind the backup has.

@@ -11,11 +11,12 @@ use tenure_core::node::{Second, Secrets};
 const SIGXFSZ: i32 = 25;
 
 #[test]
-fn the_only_server_makes_its_key_once_and_for_itself() {
+fn a_key_is_made_once_and_for_its_owner() {
     let folder = tempfile::tempdir().expect("there is room");
     let path = folder.path().join("token.key");
     let own = TokenKey::Own(path.clone());
-    let first = load(&own).expect("it is made");
+    assert!(matches!(load(&own), Err(TokenKeyError::Missing { .. })));
+    let first = make(&path).expect("it is made");
     assert_eq!(load(&own).expect("it is read"), first);
     assert_ne!(first.token_key(), [0; 32]);
     let mode = path.metadata().expect("it is there").permissions().mode();
@@ -66,9 +67,8 @@ fn a_key_that_is_cut_off_is_made_anew() {
     let folder = tempfile::tempdir().expect("there is room");
     let path = folder.path().join("token.key");
     cut_off("a_key_that_is_cut_off_is_made_anew", &path);
-    let own = TokenKey::Own(path);
-    let made = load(&own).expect("a later start makes it");
-    assert_eq!(load(&own).expect("it is read"), made);
+    let made = make(&path).expect("a later start makes it");
+    assert_eq!(read(&path).expect("it is read"), made);
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use super::OWN_DESCRIPTORS;
 use crate::backup::BackupError;
+use crate::bootstrap_file;
 use crate::given::GivenFileError;
 use crate::join::JoinError;
 use crate::key::TokenKeyError;
@@ -92,7 +93,7 @@ pub enum StartError {
     #[error("{0}")]
     Founder(ConfigError),
     /// The data directory is damaged or unreadable.
-    #[error("{0}")]
+    #[error("{}{}", .0, way_back(.0))]
     Disk(DiskError),
     /// The data directory contains an invalid configuration.
     #[error("{0}: {1}")]
@@ -108,6 +109,22 @@ pub enum StartError {
     System(#[from] io::Error),
 }
 
+/// What an operator can do about `error`, as further sentences.
+fn way_back(error: &DiskError) -> &'static str {
+    match error {
+        DiskError::FileDamaged(path) if path.ends_with(bootstrap_file::NAME) => {
+            ". If a member serves, replace this server: `tenure member replace`. Otherwise stop all, empty \
+             their data directories, and start them again"
+        }
+        error if error.is_damage() => {
+            ". If a majority of the servers runs, replace this one: `tenure member replace`. Otherwise save \
+             what a server has left with `tenure snapshot save FILE --data DIR`, and restore that or an \
+             earlier backup with `tenure serve --restore FILE`"
+        }
+        _ => "",
+    }
+}
+
 impl From<DiskError> for StartError {
     fn from(error: DiskError) -> Self {
         match error {
@@ -121,6 +138,11 @@ impl From<DiskError> for StartError {
             | DiskError::SnapshotDamaged { .. }
             | DiskError::SnapshotRefused { .. }
             | DiskError::Damaged { .. }
+            | DiskError::EndLost { .. }
+            | DiskError::FileMissing(_)
+            | DiskError::FileDamaged(_)
+            | DiskError::FileForeign(_)
+            | DiskError::Removed(_)
             | DiskError::Full { .. }
             | DiskError::Append(_)
             | DiskError::NotSynced
