@@ -108,9 +108,12 @@ pub(crate) struct RunArgs {
     /// Print only errors.
     #[arg(long, short)]
     pub(crate) quiet: bool,
-    /// Hold the lock for a wrapper, until standard input ends.
+    /// Hold the lock for a wrapper, whose socket is standard input.
     #[arg(long, hide = true)]
     pub(crate) attached: bool,
+    /// The part of --wait that passed before the wrapper was continued.
+    #[arg(long, hide = true, requires = "attached", default_value_t = 0)]
+    pub(crate) waited_ms: u64,
     #[command(flatten)]
     pub(crate) service: Service,
     /// Command and its arguments.

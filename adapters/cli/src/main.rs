@@ -53,10 +53,10 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    if let Some(ended) = lock::part(std::env::args_os().skip(1)) {
+    if let Some(ended) = lock::run_helper(std::env::args_os().skip(1)) {
         return ended.map_or_else(|exit| end(&exit), ExitCode::from);
     }
-    if let Some(words) = lock::words(std::env::args_os().skip(1)) {
+    if let Some(words) = lock::parse_args(std::env::args_os().skip(1)) {
         let service = words.run.service.clone();
         let done = service.begin().and_then(|()| run(CliCommand::Lock(words)));
         return ended(done, Some(service.endpoints()));

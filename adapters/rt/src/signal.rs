@@ -20,7 +20,7 @@ impl StopSignals {
 
     /// Waits for one of the signals.
     pub async fn asked(&mut self) {
-        self.0.heard().await;
+        self.0.recv().await;
     }
 }
 
@@ -44,12 +44,12 @@ impl Signals {
     }
 
     /// Waits for one of the signals, and returns its number.
-    pub async fn heard(&mut self) -> i32 {
+    pub async fn recv(&mut self) -> i32 {
         std::future::poll_fn(|context| {
             let all = self.0.iter_mut();
             let mut polled = all.map(|(number, signal)| signal.poll_recv(context).map(|_| *number));
-            let heard = polled.find(std::task::Poll::is_ready);
-            heard.unwrap_or(std::task::Poll::Pending)
+            let ready = polled.find(std::task::Poll::is_ready);
+            ready.unwrap_or(std::task::Poll::Pending)
         })
         .await
     }

@@ -1,12 +1,14 @@
 //! The process that holds the lock while the command runs.
 //!
 //! It ends the command before another client can get the lock (rule 39). It runs in its own
-//! session, so the terminal cannot stop it. When its standard input ends, the command has ended, or
-//! the wrapper was killed.
+//! session, so the terminal cannot suspend it. It releases the lock when the supervisor reports that
+//! no process of the command is left.
 
-use super::PASSED_ON;
-use super::family::{Descendant, ProcessTree};
-use super::messages::{CommandEnd, CommandResult, CommandStart};
+use super::messages::{CommandResult, CommandStart};
+use super::process_tree::descendant_of_other_user;
+use super::signals;
+use super::supervisor::sleep_until;
+use super::supervisor_handle::SupervisorHandle;
 use crate::args::{ClaimArgs, LockArgs, RunArgs, Ttl};
 use crate::ended;
 use crate::exit::{Code, Exit};
@@ -14,116 +16,113 @@ use crate::holder;
 use crate::lock_commands::{SILENCE, claim, holders, not_acquired, options, proclaim};
 use crate::log;
 use crate::print::{joined, text};
-use rustix::process::{Pid, getpid, getppid, setsid};
-use serde_json::json;
+use rustix::process::{Pid, getppid, setsid};
 use std::convert::Infallible;
 use std::future::pending;
-use std::io::{self, Write as _};
+use std::io;
 use std::time::Duration;
 use tenure_client::{Client, Explained, Guard, LockRequest, News, SessionOptions, codes};
 use tenure_core::limits::WAIT_MS_MAX;
 use tenure_core::time::HostTime;
-use tenure_rt::signal::Signals;
-use tenure_rt::sync::oneshot;
 use tenure_rt::{belief, clock, select};
 use tenure_server::messages;
 
 /// How long before the lock's deadline the command is asked to end. It is killed at half of this
 /// time. For a short ttl the time is a part of the ttl.
-const LAST_CALL: Duration = Duration::from_secs(4);
+const TERMINATE_MARGIN_MAX: Duration = Duration::from_secs(4);
 /// If a timer fires this much too late, the process or its machine was suspended.
-const STOOD_STILL: Duration = Duration::from_secs(2);
+const SUSPENSION_THRESHOLD: Duration = Duration::from_secs(2);
 /// How long this process waits at its end for servers that do not answer.
-const FAREWELL: Duration = Duration::from_secs(1);
-/// How long processes that the command left running may take to end by themselves, and again after
-/// they were asked to.
-const LEFT_PATIENCE: Duration = Duration::from_secs(1);
-/// How often those processes are checked.
-const LEFT_INTERVAL: Duration = Duration::from_millis(10);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// When to check for the first time whether the command runs as another user.
-const FIRST_LOOK: Duration = Duration::from_millis(500);
+const FIRST_USER_CHECK: Duration = Duration::from_millis(500);
 
-/// Takes the lock, writes the variables for the command to standard output, and keeps the lock
-/// until the command has ended.
+/// Runs as the keeper of `tenure lock`. Returns the exit status.
 pub(super) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
-    let (wrapper, mut over) = begin(&lock.run)?;
-    let client = client_of(lock)?;
-    let wait = match lock.try_once {
-        true => Duration::ZERO,
-        false => lock.wait.unwrap_or(Duration::from_millis(WAIT_MS_MAX)),
+    run_with_supervisor(&lock.run, async |wrapper, supervisor| {
+        hold_lock(lock, wrapper, supervisor).await
+    })
+    .await
+}
+
+/// Starts the supervisor, detaches this process from the terminal and from signals that are meant
+/// for the command, and runs `hold` with the wrapper's number. Notices never wait for a full pipe.
+pub(super) async fn run_with_supervisor(
+    run: &RunArgs,
+    hold: impl AsyncFnOnce(Pid, &mut SupervisorHandle) -> Result<(), Exit>,
+) -> Result<u8, Exit> {
+    drop(signals::listen()?);
+    let orphaned = || Exit::system("the process that started this one has ended");
+    let wrapper = getppid().ok_or_else(orphaned)?;
+    let mut supervisor = SupervisorHandle::spawn(&run.command)?;
+    setsid().map_err(io::Error::from)?;
+    log::begin_notices(run.quiet)?;
+    let held = hold(wrapper, &mut supervisor).await;
+    supervisor.close().await;
+    held?;
+    messages::flush();
+    Ok(0)
+}
+
+/// Takes the lock, and keeps it until the command has ended.
+async fn hold_lock(
+    lock: &LockArgs,
+    wrapper: Pid,
+    supervisor: &mut SupervisorHandle,
+) -> Result<(), Exit> {
+    let client = connect(lock)?;
+    let wait = match (lock.try_once, lock.wait) {
+        (true, _) => Duration::ZERO,
+        (false, Some(wait)) => remaining_wait(wait, &lock.run),
+        (false, None) => Duration::from_millis(WAIT_MS_MAX),
     };
     let request = claim(
         &client,
         &lock.claim,
         holder::of(wrapper, lock.run.program()),
     );
-    let asked = request.clone().wait(wait);
+    let dry_run = request.clone().wait(wait);
     let request = match lock.grace {
         Some(_) => request.in_session(),
         None => request,
     };
     let guard = select! { biased;
-        never = print_holder(asked, &lock.claim) => match never {},
+        never = print_holder(dry_run, &lock.claim) => match never {},
         guard = request.wait(wait).acquire() => guard.map_err(|error| not_acquired(&error))?,
-        _ = over.come() => {
-            take_leave(client).await; // leaves the queue
-            return Err(Exit::new(Code::NotAcquired, "stopped while waiting for the lock"));
+        result = supervisor.finished() => {
+            close_client(client).await; // leaves the queue
+            return match result {
+                CommandResult::Postponed => Ok(()),
+                _ => Err(Exit::new(Code::NotAcquired, "stopped while waiting for the lock")),
+            };
         }
     };
     let mut guard = proclaim(guard, &lock.claim).await?;
     let start = CommandStart::default();
-    let mut held = GuardedCommand::start(&mut guard, (wrapper, over), start, margin(lock));
-    held.expires = lock.claim.expires.is_some();
-    let mut ended = held.run(lock.leave_running).await.map(drop);
+    let mut command = GuardedCommand::start(&mut guard, supervisor, start, margin(lock));
+    command.expires = lock.claim.expires.is_some();
+    let ended = command.wait().await.map(drop);
     // If an operator revoked the lock, it is released as soon as the command has ended.
-    if ended.is_ok() || held.is_wanted_back() {
-        ended = ended.and(give_back(guard, client).await);
+    if ended.is_ok() || command.is_revoked() {
+        return ended.and(release(guard, client).await);
     }
-    ended?;
-    messages::flush();
-    Ok(0)
+    ended
 }
 
-/// Detaches this process from the terminal, and from signals that are meant for the wrapper.
-/// Notices never wait for a full pipe. Returns the wrapper, and the end of its command.
-pub(super) fn begin(run: &RunArgs) -> Result<(Pid, Over), Exit> {
-    let orphaned = || Exit::system("the process that started this one has ended");
-    let wrapper = getppid().ok_or_else(orphaned)?;
-    log::begin_notices(run.quiet)?;
-    setsid().map_err(io::Error::from)?;
-    drop(Signals::listen(PASSED_ON.map(|signal| signal.as_raw()))?);
-    Ok((wrapper, Over::attend()))
-}
-
-/// Waits for the end of standard input, on which the wrapper reports how the command ended.
-pub(super) struct Over {
-    come: oneshot::Receiver<CommandEnd>,
-    /// `None` until standard input has ended.
-    end: Option<CommandEnd>,
-}
-
-impl Over {
-    fn attend() -> Self {
-        let (tell, come) = oneshot::channel();
-        std::thread::spawn(move || {
-            let told = tell.send(serde_json::from_reader(io::stdin()).unwrap_or_default());
-            tracing::debug!(?told, "the command has ended");
-        });
-        Self { come, end: None }
-    }
-
-    pub(super) async fn come(&mut self) -> CommandEnd {
-        if self.end.is_none() {
-            self.end = Some((&mut self.come).await.unwrap_or_default());
-        }
-        self.end.unwrap_or_default()
-    }
+/// What is left of `--wait` after the wrapper was suspended. A wait that has passed still ends as a
+/// wait, with its own exit code.
+pub(super) fn remaining_wait(wait: Duration, run: &RunArgs) -> Duration {
+    let remaining = wait.saturating_sub(Duration::from_millis(run.waited_ms));
+    remaining.max(wait.min(Duration::from_millis(1)))
 }
 
 /// Lets the client finish its requests. Without a server the caller waits only briefly, and the
 /// lock ends with its ttl.
-pub(super) async fn take_leave(client: Client) {
-    if clock::timeout(FAREWELL, client.finish()).await.is_none() {
+pub(super) async fn close_client(client: Client) {
+    if clock::timeout(CLOSE_TIMEOUT, client.finish())
+        .await
+        .is_none()
+    {
         tracing::debug!("no server answered the last requests");
     }
 }
@@ -131,14 +130,16 @@ pub(super) async fn take_leave(client: Client) {
 /// How long before the deadline the command is asked to end.
 fn margin(lock: &LockArgs) -> Duration {
     match (lock.claim.expires, lock.claim.ttl) {
-        (Some(ttl), _) | (None, Ttl::Lease(ttl)) => margin_of(ttl.min(lock.grace.unwrap_or(ttl))),
+        (Some(ttl), _) | (None, Ttl::Lease(ttl)) => {
+            margin_for_ttl(ttl.min(lock.grace.unwrap_or(ttl)))
+        }
         (None, Ttl::None) => Duration::ZERO,
     }
 }
 
 /// How long before the end of a lease with this ttl the command is asked to end.
-pub(super) fn margin_of(ttl: Duration) -> Duration {
-    LAST_CALL.min(ttl / 4)
+pub(super) fn margin_for_ttl(ttl: Duration) -> Duration {
+    TERMINATE_MARGIN_MAX.min(ttl / 4)
 }
 
 /// Prints which client holds the lock, if it is not granted soon.
@@ -172,7 +173,7 @@ async fn print_holder(request: LockRequest, claim: &ClaimArgs) -> Infallible {
 }
 
 /// The client that takes the lock. With `--grace` it has a session, and the lock lives with that.
-fn client_of(lock: &LockArgs) -> Result<Client, Exit> {
+fn connect(lock: &LockArgs) -> Result<Client, Exit> {
     let options = options(&lock.run.service, lock.claim.key.as_ref());
     let options = match (lock.grace, lock.claim.ttl) {
         (None, _) => options,
@@ -190,112 +191,95 @@ fn client_of(lock: &LockArgs) -> Result<Client, Exit> {
     Ok(Client::connect(options)?)
 }
 
-/// The variable that contains the token, in the command's environment.
-const TOKEN: &str = "LOCK_TOKEN";
-
 /// A lock, and the command that runs under it.
 pub(super) struct GuardedCommand<'a> {
     guard: &'a mut Guard,
-    family: ProcessTree,
-    over: Over,
+    supervisor: &'a mut SupervisorHandle,
     /// How long before the deadline the command is asked to end.
     margin: Duration,
     /// Whether the lock ends at a fixed time (`--expires`).
     expires: bool,
-    is_foreign_told: bool,
+    has_warned_of_other_user: bool,
 }
 
 impl<'a> GuardedCommand<'a> {
-    /// Lets the wrapper begin the command, with the variables of the lock besides those of `start`.
+    /// Lets the command start, with the variables of the lock besides those of `start`.
     pub(super) fn start(
         guard: &'a mut Guard,
-        (wrapper, over): (Pid, Over),
+        supervisor: &'a mut SupervisorHandle,
         mut start: CommandStart,
         margin: Duration,
     ) -> Self {
-        let token = guard.proof().text().to_string();
-        let family = ProcessTree::new(wrapper, getpid(), format!("{TOKEN}={token}"));
         start.environment.extend([
             ("LOCK_NAME".to_owned(), guard.grant().key().to_string()),
             ("LOCK_FENCE".to_owned(), guard.fence().to_string()),
-            (TOKEN.to_owned(), token),
+            ("LOCK_TOKEN".to_owned(), guard.proof().text().to_string()),
         ]);
-        let line = json!(start).to_string();
-        // If the wrapper is gone, the end of standard input reports that next.
-        drop(writeln!(io::stdout(), "{line}"));
+        supervisor.start_command(start);
         Self {
             guard,
-            family,
-            over,
+            supervisor,
             margin,
             expires: false,
-            is_foreign_told: false,
+            has_warned_of_other_user: false,
         }
-    }
-
-    /// Keeps the lock until the command and the processes that it left running have ended. Fails if
-    /// the command had to be ended.
-    pub(super) async fn run(&mut self, leave_running: bool) -> Result<CommandResult, Exit> {
-        let end = self.watch().await?;
-        if !(end.nothing_runs || leave_running && self.family.has_wrapper()) {
-            self.end_what_is_left().await;
-        }
-        Ok(end.result)
     }
 
     /// Whether the lock ends because an operator revoked it, and not because no server answers.
-    pub(super) fn is_wanted_back(&self) -> bool {
+    pub(super) fn is_revoked(&self) -> bool {
         matches!(self.guard.news(), News::Revoked { until, last } if until == last)
     }
 
-    /// Waits until the command ends. Ends the command if the lock is lost, or may be lost soon.
-    async fn watch(&mut self) -> Result<CommandEnd, Exit> {
+    /// Waits until all processes of the command have ended. Ends them and fails if the lock is lost,
+    /// or may be lost soon.
+    pub(super) async fn wait(&mut self) -> Result<CommandResult, Exit> {
         let mut until = self.guard.until();
-        let (mut is_revoked, mut look_at) = (false, clock::now().plus(FIRST_LOOK));
+        let (mut has_announced_revocation, mut check_user_at) =
+            (false, clock::now().plus(FIRST_USER_CHECK));
         loop {
-            let last_call = until.map_or(HostTime::MAX, |until| before(until, self.margin));
+            let terminate_at = until.map_or(HostTime::MAX, |until| before(until, self.margin));
             select! { biased;
-                end = self.over.come() => return Ok(end),
+                result = self.supervisor.finished() => return Ok(result),
                 news = self.guard.changed() => match news {
                     News::Until(known) => {
                         until = known;
-                        self.tell_of_foreign();
+                        self.warn_of_other_user();
                     }
                     News::Revoked { until: known, last } => {
                         until = Some(known);
-                        if !std::mem::replace(&mut is_revoked, true) {
+                        if !std::mem::replace(&mut has_announced_revocation, true) {
                             let left = last.since(belief::now()).as_secs();
                             eprintln!("tenure: an operator revoked the lock: it ends in {left} s");
                         }
                     }
                     News::Jeopardy => eprintln!("tenure: no server answers; the lock may be lost"),
-                    News::Lost(loss) => return Err(self.lost(&format!("the lock was lost: {loss}"))),
+                    News::Lost(loss) => return Err(self.kill(format!("the lock was lost: {loss}")).await),
                 },
-                () = belief::sleep_until(last_call) => {
-                    let late = belief::now().since(last_call);
-                    self.family.terminate();
+                () = belief::sleep_until(terminate_at) => {
+                    let late = belief::now().since(terminate_at);
+                    self.supervisor.terminate_command();
                     let until = until.unwrap_or(HostTime::MAX);
                     select! { biased;
-                        _ = self.over.come() => {}
+                        _ = self.supervisor.finished() => {}
                         () = belief::sleep_until(before(until, self.margin / 2)) => {}
                     }
-                    return Err(self.lost(&self.why_ended(late)));
+                    return Err(self.kill(self.termination_reason(late)).await);
                 }
-                () = clock::sleep(look_at.since(clock::now())), if look_at < HostTime::MAX => {
-                    look_at = HostTime::MAX;
-                    self.tell_of_foreign();
+                () = sleep_until(check_user_at) => {
+                    check_user_at = HostTime::MAX;
+                    self.warn_of_other_user();
                 }
             }
         }
     }
 
     /// The reason why the command was asked to end. `late` is how much too late the timer fired.
-    fn why_ended(&self, late: Duration) -> String {
-        let why = if self.is_wanted_back() {
+    fn termination_reason(&self, late: Duration) -> String {
+        let why = if self.is_revoked() {
             "an operator revoked the lock"
         } else if self.expires {
             "the time of --expires has passed"
-        } else if late > STOOD_STILL {
+        } else if late > SUSPENSION_THRESHOLD {
             "this process or its machine was suspended"
         } else {
             "no server answered in time, or the API key or its right was removed"
@@ -304,11 +288,11 @@ impl<'a> GuardedCommand<'a> {
     }
 
     /// Kills the command, since its lock is lost or may be.
-    fn lost(&self, why: &str) -> Exit {
-        let message = match &*self.family.kill() {
-            [] => why.to_owned(),
+    async fn kill(&mut self, why: String) -> Exit {
+        let message = match &*self.supervisor.kill_command().await {
+            [] => why,
             left => format!(
-                "{why}, AND {} STILL RUNS WITHOUT THE LOCK: this process may not end it. {SUDO}",
+                "{why}, AND {} STILL RUNS WITHOUT THE LOCK: this process may not end it. {SUDO_ADVICE}",
                 joined(left, ", ")
             ),
         };
@@ -316,51 +300,20 @@ impl<'a> GuardedCommand<'a> {
     }
 
     /// Warns once if this process may have no right to end the command.
-    fn tell_of_foreign(&mut self) {
-        if !self.is_foreign_told
-            && let Some(member) = self.family.foreign()
+    fn warn_of_other_user(&mut self) {
+        if !self.has_warned_of_other_user
+            && let Some(process) = descendant_of_other_user()
         {
-            self.is_foreign_told = true;
+            self.has_warned_of_other_user = true;
             eprintln!(
-                "tenure: {member} runs as another user, so it can't be stopped if the lock is lost. {SUDO}"
+                "tenure: {process} runs as another user, so it can't be stopped if the lock is lost. {SUDO_ADVICE}"
             );
-        }
-    }
-
-    /// Ends the processes that the command left running: they must not go on without the lock.
-    /// While the lock is safe, they get time to end by themselves.
-    async fn end_what_is_left(&mut self) {
-        let until = self.guard.until().unwrap_or(HostTime::MAX);
-        let family = &self.family;
-        let mut left = Vec::new();
-        let ends = async {
-            left = left_after(LEFT_PATIENCE, family).await;
-            if !left.is_empty() {
-                family.terminate();
-                left_after(LEFT_PATIENCE, family).await;
-            }
-        };
-        select! { biased;
-            _ = self.guard.lost() => {}
-            () = belief::sleep_until(before(until, self.margin / 2)) => {}
-            () = ends => {}
-        }
-        let alive = family.kill();
-        if !left.is_empty() {
-            let names = joined(&left, ", ");
-            eprintln!(
-                "tenure: stopped processes that the command left running: {names}. --leave-running keeps them"
-            );
-        }
-        if !alive.is_empty() {
-            let names = joined(&alive, ", ");
-            eprintln!("tenure: the command left {names} running, and this process may not end it");
         }
     }
 }
 
 /// Releases the lock. Fails if the lock was lost before.
-async fn give_back(guard: Guard, client: Client) -> Result<(), Exit> {
+async fn release(guard: Guard, client: Client) -> Result<(), Exit> {
     let (key, fence) = (guard.grant().key().clone(), guard.fence());
     let lost = match guard.release().await {
         Ok(false) => None,
@@ -370,24 +323,12 @@ async fn give_back(guard: Guard, client: Client) -> Result<(), Exit> {
             None
         }
     };
-    take_leave(client).await; // also closes its session
+    close_client(client).await; // also closes its session
     let lost = lost.map(|how| format!("the lock was lost before the command ended: {how}"));
     lost.map_or(Ok(()), |why| Err(Exit::new(Code::Lost, why)))
 }
 
-const SUDO: &str = "Use `sudo tenure lock … -- CMD`, without sudo in CMD";
-
-/// Waits until no process is left, or `patience` has passed. Returns the remaining processes.
-async fn left_after(patience: Duration, family: &ProcessTree) -> Vec<Descendant> {
-    let end = clock::now().plus(patience);
-    loop {
-        let members = family.members();
-        if members.is_empty() || clock::now() >= end {
-            return members;
-        }
-        clock::sleep(LEFT_INTERVAL).await;
-    }
-}
+const SUDO_ADVICE: &str = "Use `sudo tenure lock … -- CMD`, without sudo in CMD";
 
 fn before(when: HostTime, margin: Duration) -> HostTime {
     let nanos = u64::try_from(margin.as_nanos()).unwrap_or(u64::MAX);

@@ -1,9 +1,58 @@
-//! What the wrapper and the keeper tell each other.
+//! What the wrapper, the keeper and the supervisor send each other.
 
+use super::process_tree::Process;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-/// What the command begins with. The keeper writes it as one line of JSON when it has the lock.
+/// From the wrapper to the supervisor.
+#[derive(Debug, Deserialize, Serialize)]
+pub(super) enum FromWrapper {
+    /// The first message.
+    Setup(Setup),
+    /// The wrapper received this signal.
+    Signal(i32),
+    /// The answer to [`ToWrapper::Flush`].
+    Flushed(u64),
+}
+
+/// From the supervisor to the wrapper.
+#[derive(Debug, Deserialize, Serialize)]
+pub(super) enum ToWrapper {
+    /// Asks the wrapper to report the signals that are on their way to it, and then this number.
+    Flush(u64),
+    /// The last message.
+    Finished(Outcome),
+}
+
+/// From the keeper to the supervisor.
+#[derive(Debug, Deserialize, Serialize)]
+pub(super) enum FromKeeper {
+    /// The lock is granted.
+    Start(CommandStart),
+    /// The lock ends soon: all processes of the command get SIGTERM.
+    Terminate,
+}
+
+/// From the supervisor to the keeper.
+#[derive(Debug, Deserialize, Serialize)]
+pub(super) enum ToKeeper {
+    /// A line for standard error. The supervisor does not write there, since a terminal or a full
+    /// pipe could stop it.
+    Notice(String),
+    /// The last message: the lock is not needed any more.
+    Finished(CommandResult),
+}
+
+/// What the supervisor needs to know of the wrapper and its arguments.
+#[derive(Debug, Deserialize, Serialize)]
+pub(super) struct Setup {
+    pub(super) wrapper: Process,
+    pub(super) stop_timeout: Option<Duration>,
+    pub(super) leave_running: bool,
+}
+
+/// What the command starts with.
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub(super) struct CommandStart {
     /// The variables for the command's environment.
@@ -12,13 +61,19 @@ pub(super) struct CommandStart {
     pub(super) input: Option<Vec<u8>>,
 }
 
-/// How the command ended. The wrapper writes it as JSON before it closes the keeper's standard
-/// input. The default stands for a wrapper that was killed.
-#[derive(Clone, Copy, Debug, Default, Deserialize, Serialize)]
-pub(super) struct CommandEnd {
-    pub(super) result: CommandResult,
-    /// Whether no process of the command is left.
-    pub(super) nothing_runs: bool,
+/// How far the command came, which decides the wrapper's exit status.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) enum Outcome {
+    /// The wrapper was suspended while it waited. It asks for the lock again when it continues.
+    Postponed,
+    /// The wait ended without the lock.
+    NotStarted,
+    /// The system could not run the command. Contains the exit status for that.
+    ExecFailed(u8),
+    /// The command died of SIGINT.
+    Interrupted,
+    /// The command ended in another way. Contains the exit status as a shell reports it.
+    Exited(u8),
 }
 
 /// The result of a command, which decides what becomes of its item.
@@ -28,12 +83,8 @@ pub(super) enum CommandResult {
     Succeeded,
     /// It ended in any other way. Contains the exit status as a shell reports it, if that is known.
     Failed(Option<u8>),
-    /// It did not begin, or failed after the wrapper was asked to end.
-    Interrupted,
-}
-
-impl Default for CommandResult {
-    fn default() -> Self {
-        Self::Failed(None)
-    }
+    /// It did not start, or failed after a stop signal.
+    Cancelled,
+    /// See [`Outcome::Postponed`].
+    Postponed,
 }

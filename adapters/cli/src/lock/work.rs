@@ -1,10 +1,10 @@
 //! `tenure work QUEUE -- CMD`: runs a command for one item after another. Each run is that of
 //! `tenure lock`, with the item's channel as the lock.
 
-use super::command;
-use super::keeper::{self, GuardedCommand, take_leave};
+use super::keeper::{self, GuardedCommand, close_client};
 use super::messages::{CommandResult, CommandStart};
-use super::wrapper::Wrapper;
+use super::supervisor_handle::SupervisorHandle;
+use super::wrapper::{Wrapper, exit_by_sigint};
 use crate::args::{Service, WorkArgs};
 use crate::ended;
 use crate::exit::{Code, Exit};
@@ -13,62 +13,71 @@ use crate::items::channel_of;
 use crate::lock_commands::{not_acquired, service};
 use crate::print::{at_most, millis, text};
 use crate::reach;
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal};
 use std::time::Duration;
 use tenure_client::{Client, Error, Failed, ItemGuard, ItemView, TakeRequest, codes};
 use tenure_core::limits::WAIT_MS_MAX;
 use tenure_core::time::HostTime;
 use tenure_rt::{clock, select};
-use tenure_server::messages;
 
 /// The pause before a worker asks again for an item, or whether a server has its report.
-const PAUSE: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Runs as the wrapper. Returns the exit status.
-pub(super) async fn wrap(work: &WorkArgs) -> Result<u8, Exit> {
-    let mut wrapper = Wrapper::start(&work.run)?;
+pub(super) async fn run_wrapper(work: &WorkArgs) -> Result<u8, Exit> {
+    let mut wrapper = Wrapper::new(&work.run, false)?;
     if work.once {
-        return wrapper.run().await.code();
+        return wrapper.run().await?.exit_code();
     }
     loop {
-        let run = wrapper.run().await;
-        match wrapper.stopped_by() {
-            Some(Signal::INT) => return Ok(command::end_by_interrupt()),
+        let result = wrapper.run().await?;
+        match result.stop_signal() {
+            Some(signal) if signal == Signal::INT.as_raw() => return Ok(exit_by_sigint()),
             Some(_) => return Ok(0),
-            None if run.may_repeat() => wrapper.start_again()?,
-            None => return run.code(),
+            None if result.may_repeat() => {}
+            None => return result.exit_code(),
         }
     }
 }
 
-/// Runs as the keeper: takes an item, keeps it until the command has ended, and reports the result.
-pub(super) async fn keep(work: &WorkArgs) -> Result<u8, Exit> {
-    let (wrapper, mut over) = keeper::begin(&work.run)?;
+/// Runs as the keeper of one item. Returns the exit status.
+pub(super) async fn run_keeper(work: &WorkArgs) -> Result<u8, Exit> {
+    keeper::run_with_supervisor(&work.run, async |wrapper, supervisor| {
+        hold_item(work, wrapper, supervisor).await
+    })
+    .await
+}
+
+/// Takes an item, keeps it until the command has ended, and reports the result.
+async fn hold_item(
+    work: &WorkArgs,
+    wrapper: Pid,
+    supervisor: &mut SupervisorHandle,
+) -> Result<(), Exit> {
     let client = service(&work.run.service)?;
     let holder = work.holder.clone();
     let holder = holder.unwrap_or_else(|| holder::of(wrapper, work.run.program()));
     let taken = select! { biased;
         taken = next_item(request(&client, work).holder(&holder), work) => Some(taken?),
-        _ = over.come() => None,
+        _ = supervisor.finished() => None,
     };
     let Some(mut taken) = taken else {
-        take_leave(client).await; // ends the wait
-        return Ok(0);
+        close_client(client).await; // ends the wait
+        return Ok(());
     };
-    let (start, margin) = (start_with(taken.item()), keeper::margin_of(work.ttl));
-    let mut held = GuardedCommand::start(&mut taken, (wrapper, over), start, margin);
-    let result = match held.run(false).await {
-        Ok(result) => result,
-        Err(exit) if held.is_wanted_back() => {
-            return report(client, taken, CommandResult::Interrupted, work)
-                .await
-                .and(Err(exit));
+    let (start, margin) = (
+        command_start(taken.item()),
+        keeper::margin_for_ttl(work.ttl),
+    );
+    let mut command = GuardedCommand::start(&mut taken, supervisor, start, margin);
+    match command.wait().await {
+        Ok(result) => report(client, taken, result, work).await,
+        Err(exit) if command.is_revoked() => {
+            report(client, taken, CommandResult::Cancelled, work).await?;
+            Err(exit)
         }
-        Err(exit) => return Err(exit),
-    };
-    report(client, taken, result, work).await?;
-    messages::flush();
-    Ok(0)
+        Err(exit) => Err(exit),
+    }
 }
 
 fn request(client: &Client, work: &WorkArgs) -> TakeRequest {
@@ -82,28 +91,29 @@ fn request(client: &Client, work: &WorkArgs) -> TakeRequest {
 
 /// Waits for an item, also while no server answers.
 async fn next_item(request: TakeRequest, work: &WorkArgs) -> Result<ItemGuard, Exit> {
-    let end = work
+    let wait = work
         .wait
-        .map_or(HostTime::MAX, |wait| clock::now().plus(wait));
-    let mut has_told = false;
+        .map(|wait| keeper::remaining_wait(wait, &work.run));
+    let end = wait.map_or(HostTime::MAX, |wait| clock::now().plus(wait));
+    let mut has_printed_outage = false;
     loop {
         let wait = end.since(clock::now());
         let wait = wait.min(Duration::from_millis(WAIT_MS_MAX));
         let error = match request.clone().wait(wait).acquire().await {
             Ok(taken) => return Ok(taken),
-            Err(error) if clock::now() < end && may_pass(&error) => error,
+            Err(error) if clock::now() < end && is_transient(&error) => error,
             Err(error) => return Err(not_acquired(&error)),
         };
-        if error.is_no_service() && !std::mem::replace(&mut has_told, true) {
-            tell_of_outage(&error, &work.run.service).await;
+        if error.is_no_service() && !std::mem::replace(&mut has_printed_outage, true) {
+            print_outage(&error, &work.run.service).await;
         }
-        clock::sleep(PAUSE).await;
+        clock::sleep(RETRY_DELAY).await;
     }
 }
 
 /// Whether a later request may get an item as it is. The servers cancel a wait whose client was cut off
 /// for long, and a zone may be full or closed for a while: neither must end a pool of workers.
-fn may_pass(error: &Error) -> bool {
+fn is_transient(error: &Error) -> bool {
     let is_late = matches!(error, Error::Failed(Failed::TooLate)) || error.is(codes::OVER);
     let for_now = [
         codes::NO_ITEM,
@@ -114,12 +124,12 @@ fn may_pass(error: &Error) -> bool {
     is_late || error.is_no_service() || for_now.into_iter().any(|code| error.is(code))
 }
 
-async fn tell_of_outage(error: &Error, service: &Service) {
+async fn print_outage(error: &Error, service: &Service) {
     let why = reach::why(&service.endpoints()).await;
     eprintln!("tenure: the worker keeps trying, although {error}: {why}");
 }
 
-fn start_with(item: &ItemView) -> CommandStart {
+fn command_start(item: &ItemView) -> CommandStart {
     let variables = [
         ("ITEM_ID", item.id.to_string()),
         ("ITEM_CHANNEL", channel_of(item)),
@@ -143,16 +153,18 @@ async fn report(
         CommandResult::Succeeded => taken.done().await,
         CommandResult::Failed(status) => {
             let next = taken.fail().await;
-            next.map(|next| tell_of_failure(&item, status, next))
+            next.map(|next| print_failure(&item, status, next))
         }
-        CommandResult::Interrupted => taken.release().await.map(|had_ended| {
-            if !had_ended {
-                eprintln!(
-                    "tenure: {} went back, and counts no attempt",
-                    name_of(&item)
-                );
-            }
-        }),
+        CommandResult::Cancelled | CommandResult::Postponed => {
+            taken.release().await.map(|had_ended| {
+                if !had_ended {
+                    eprintln!(
+                        "tenure: {} went back, and counts no attempt",
+                        describe(&item)
+                    );
+                }
+            })
+        }
     };
     let (id, channel) = (item.id, item.channel);
     let lost = match reported {
@@ -162,10 +174,10 @@ async fn report(
             // The client repeats the report as long as it runs.
             let answered = async {
                 while client.inspect(channel.clone()).await.is_err() {
-                    clock::sleep(PAUSE).await;
+                    clock::sleep(RETRY_DELAY).await;
                 }
             };
-            let waits = result != CommandResult::Interrupted;
+            let waits = matches!(result, CommandResult::Succeeded | CommandResult::Failed(_));
             if waits && clock::timeout(work.ttl, answered).await.is_none() {
                 let why = format!("no server got the result of item {id}: it may be repeated");
                 return Err(Exit::new(Code::Lost, why));
@@ -175,22 +187,22 @@ async fn report(
         Err(error) if error.is(codes::NOT_HELD) => ended::how(&client, channel, fence).await,
         Err(error) => return Err(error.into()),
     };
-    take_leave(client).await;
+    close_client(client).await;
     let lost = lost.map(|how| format!("item {id} was lost before the command ended: {how}"));
     lost.map_or(Ok(()), |why| Err(Exit::new(Code::Lost, why)))
 }
 
-fn tell_of_failure(item: &ItemView, status: Option<u8>, next: Option<Duration>) {
+fn print_failure(item: &ItemView, status: Option<u8>, next: Option<Duration>) {
     let next = match next {
         None => "it has no attempts left".to_owned(),
         Some(Duration::ZERO) => "a push has replaced it".to_owned(),
         Some(pause) => format!("the next one is in {}", at_most(millis(pause))),
     };
     let status = status.map(|status| format!(" with exit status {status}"));
-    let (name, attempt, status) = (name_of(item), item.attempts, status.unwrap_or_default());
+    let (name, attempt, status) = (describe(item), item.attempts, status.unwrap_or_default());
     eprintln!("tenure: {name} failed in attempt {attempt}{status}; {next}");
 }
 
-fn name_of(item: &ItemView) -> String {
+fn describe(item: &ItemView) -> String {
     format!("item {} of {}", item.id, text(item.channel.to_string()))
 }

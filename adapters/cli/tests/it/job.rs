@@ -1,9 +1,11 @@
 //! `tenure lock` as a job of an interactive shell: everything works as without it, and the lock is
 //! held as long as the command runs.
 
-use crate::run::assert_fails;
+use crate::limits::words;
+use crate::process_tree::is_suspended;
+use crate::run::{Running, assert_fails, signal};
 use crate::terminal::Terminal;
-use crate::verbs::{Service, is_alive, read, wait_until};
+use crate::verbs::{Service, is_alive, read, token_of, wait_until};
 use std::fs;
 use std::process::Command;
 
@@ -176,4 +178,72 @@ fn the_terminal_is_the_commands_and_then_the_scripts() {
         assert!(!said.contains("second"), "{said}");
     }
     service.good(&["release", "held", "--token", token.trim_end()]);
+}
+
+/// No shell continues the wrapper here, since the shell's job is the script.
+#[test]
+fn the_wrapper_follows_a_command_that_is_suspended_by_its_own_number() {
+    let service = Service::start();
+    let mut shell = shell(&service);
+    let [script, pid] = ["script", "pid"].map(|name| service.file(name));
+    let steps = format!("$LOCK job --ttl 10m -- sh -c 'echo $$ >{pid}; echo it began; read a'");
+    fs::write(&script, steps + "; echo ended with $?").expect("there is room");
+    for (name, code) in [("-CONT", 0), ("-KILL", 137)] {
+        shell.press(&format!("sh {script}\n"));
+        shell.wait_for("it began");
+        let holder = service.values("show job")[0]["holders"][0]["holder"].to_string();
+        let wrapper = holder.rsplit(' ').nth(1).expect("it names the process");
+        let wrapper = wrapper.parse().expect("it is a number");
+        let command = read(&pid).parse().expect("it is a number");
+        signal("-STOP", command);
+        wait_until("the wrapper is suspended", || is_suspended(wrapper));
+        signal(name, command);
+        wait_until("the wrapper goes on", || !is_suspended(wrapper));
+        shell.press("\n");
+        shell.wait_for(&format!("ended with {code}"));
+        assert_eq!(service.good(&["show", "job"]), "job   free\n");
+    }
+}
+
+#[test]
+fn a_suspended_waiter_lets_others_pass_and_waits_again_when_it_continues() {
+    let service = Service::start();
+    let waiters = || {
+        service.values("show job")[0]["waiters"]
+            .as_array()
+            .map_or(0, Vec::len)
+    };
+    for name in ["-TSTP", "-STOP"] {
+        let token = token_of(&service.line("acquire job --ttl 10m -o json"));
+        let mut waiter =
+            Running::run(&mut service.command(&words("lock job --ttl 10m -- echo ran")));
+        wait_until("it waits", || waiters() == 1);
+        signal(name, waiter.child.id());
+        wait_until("it is suspended", || is_suspended(waiter.child.id()));
+        service.good(&["release", "job", "--token", &token]);
+        service.line("lock job --wait 30s -- true");
+        signal("-CONT", waiter.child.id());
+        waiter.line_with("ran");
+        assert!(waiter.child.wait().expect("it is a child").success());
+    }
+}
+
+#[test]
+fn a_suspended_worker_leaves_items_to_others() {
+    let service = Service::start();
+    let mut command = service.command(&words("work jobs --ttl 10m -- sh -c"));
+    let mut worker = Running::run(command.arg("echo got $(cat)"));
+    service.line("push jobs --delay 1h");
+    for name in ["-TSTP", "-STOP"] {
+        wait_until("it waits", || service.values("items")[0]["workers"] == 1);
+        signal(name, worker.child.id());
+        wait_until("it is suspended", || is_suspended(worker.child.id()));
+        service.line("push jobs --data one");
+        let other = "work jobs --once --wait 30s -- printenv ITEM_ATTEMPT";
+        assert_eq!(service.line(other), "1\n");
+        signal("-CONT", worker.child.id());
+        service.line("push jobs --data two");
+        assert_eq!(worker.line_with("got"), "got two");
+    }
+    assert!(worker.stop());
 }

@@ -1,7 +1,8 @@
 //! What happens to a command under a lock when the command or its wrapper gets a signal or is
 //! killed.
 
-use crate::run::{assert_fails, kill, signal, signal_group};
+use crate::process_tree::{force_unlock, helper_of};
+use crate::run::{Running, assert_fails, kill, signal, signal_group};
 use crate::verbs::{Service, is_alive, read, start_locked, token_of, wait_until};
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _};
@@ -16,18 +17,6 @@ fn errors_of(locked: &mut Child) -> String {
     let pipe = locked.stderr.as_mut().expect("it is piped");
     pipe.read_to_string(&mut errors).expect("it is text");
     errors
-}
-
-/// The child of this process that was started under this name.
-fn child_of(parent: u32, name: &str) -> Option<u32> {
-    let entries = fs::read_dir("/proc").expect("there are processes");
-    let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-    let mut numbers = names.filter_map(|name| name.parse().ok());
-    numbers.find(|pid: &u32| {
-        let read = |what| fs::read_to_string(format!("/proc/{pid}/{what}")).unwrap_or_default();
-        let is_below = read("status").contains(&format!("\nPPid:\t{parent}\n"));
-        is_below && read("cmdline").starts_with(name)
-    })
 }
 
 /// Whether this process ignores a signal, as do the processes that it starts.
@@ -94,6 +83,24 @@ fn a_signal_reaches_the_command_once() {
     assert_eq!(locked.wait().expect("it is a child").code(), Some(5));
 }
 
+/// Containers use such signals to stop a program.
+#[test]
+fn unusual_signals_reach_the_command() {
+    let service = Service::start();
+    let names = ["WINCH", "PWR", "ABRT", "URG", "XCPU", "RTMIN+3", "RTMAX"];
+    let traps = names.map(|name| format!("trap 'echo {name}' {name}; "));
+    let script = format!("{} echo began; {LOOP}", traps.concat());
+    let mut locked =
+        Running::run(&mut service.command(&["lock", "job", "--", "bash", "-c", &script]));
+    locked.line_with("began");
+    for name in names {
+        let send = format!("kill -s {name} {}", locked.child.id());
+        let sent = Command::new("bash").args(["-c", &send]).status();
+        assert!(sent.expect("it runs").success());
+        assert_eq!(locked.lines_until(name), [name]);
+    }
+}
+
 /// A command that was asked to end may take any time, as long as it holds the lock.
 #[test]
 fn a_command_that_ends_slowly_is_killed_when_its_lock_is_lost_or_its_caller_says_so() {
@@ -104,11 +111,7 @@ fn a_command_that_ends_slowly_is_killed_when_its_lock_is_lost_or_its_caller_says
     wait_until("it runs", || !read(&pid).is_empty());
     signal("-TERM", locked.id());
     wait_until("it was asked to end", || read(&said) == read(&pid));
-    let shown = service.good(&["show", "job", "-o", "json"]);
-    let shown: serde_json::Value = serde_json::from_str(&shown).expect("it is JSON");
-    let fence = shown["holders"][0]["fence"].to_string();
-    let unlock = ["force-unlock", "job", "--fence", &fence, "--reason", "test"];
-    service.good(&unlock);
+    force_unlock(&service, "job");
     wait_until("it is killed", || !is_alive(&read(&pid)));
     assert_eq!(locked.wait().expect("it is a child").code(), Some(74));
     let errors = errors_of(&mut locked);
@@ -130,7 +133,7 @@ fn a_command_that_waits_begins_though_it_was_stopped_and_waits_no_more_when_it_i
     for (name, code) in [("-STOP", 5), ("-KILL", 73)] {
         let token = token_of(&service.good(&["acquire", "job", "-o", "json"]));
         let mut locked = start_locked(&service, &["lock", "job"], "exit 5");
-        let command = || child_of(locked.id(), "tenure-command");
+        let command = || helper_of(locked.id(), "tenure-command");
         wait_until("it waits", || command().is_some());
         command().inspect(|pid| signal(name, *pid));
         if name == "-STOP" {
@@ -141,35 +144,18 @@ fn a_command_that_waits_begins_though_it_was_stopped_and_waits_no_more_when_it_i
 }
 
 #[test]
-fn nothing_runs_on_when_a_part_of_the_wrapper_is_killed() {
+fn a_suspended_keeper_is_continued_and_renews_the_lock() {
     let service = Service::start();
     let pid = service.file("pid");
-    let script = format!("sh -c 'echo $$ >{pid}; exec sleep 600'; true");
-    for (part, ttl) in [("tenure-keeper", "3s"), ("the wrapper itself", "1h")] {
-        let mut locked = start_locked(&service, &["lock", "job", "--ttl", ttl], &script);
-        wait_until("it runs", || !read(&pid).is_empty());
-        let started = read(&pid);
-        match child_of(locked.id(), part) {
-            Some(keeper) => {
-                // The keeper continues after a stop, so the lock is renewed.
-                signal("-STOP", keeper);
-                let held = service.run(&["acquire", "job", "--wait", "4s"]);
-                assert_fails(&held, 124, &["the wait ended"]);
-                signal("-KILL", keeper);
-                let code = locked.wait().expect("it is a child").code();
-                assert_eq!(code, Some(74), "{}", errors_of(&mut locked));
-                service.good(&["acquire", "job", "--wait", "1m", "--ttl", "500ms"]);
-            }
-            None => {
-                locked.kill().expect("it is a child");
-                locked.wait().expect("it is a child");
-                // The lock is released, and does not end by its ttl.
-                service.good(&["acquire", "job", "--wait", "1m"]);
-            }
-        }
-        assert!(!is_alive(&started), "{part}");
-        fs::remove_file(&pid).expect("it is there");
-    }
+    let script = format!("echo $$ >{pid}; exec sleep 600");
+    let mut locked = start_locked(&service, &["lock", "job", "--ttl", "3s"], &script);
+    wait_until("it runs", || !read(&pid).is_empty());
+    let keeper = helper_of(locked.id(), "tenure-keeper");
+    signal("-STOP", keeper.expect("it runs"));
+    let held = service.run(&["acquire", "job", "--wait", "4s"]);
+    assert_fails(&held, 124, &["the wait ended"]);
+    signal("-TERM", locked.id());
+    assert_eq!(locked.wait().expect("it is a child").code(), Some(143));
 }
 
 #[test]
@@ -207,13 +193,14 @@ fn orphans_leave_no_zombies_while_the_command_runs() {
     let pids = read(&pids);
     let orphans: Vec<&str> = pids.lines().collect();
     let status = |pid: &&str| read(&format!("/proc/{pid}/status"));
-    let adopted = format!("\nPPid:\t{}\n", locked.id());
-    wait_until("the wrapper adopts them", || {
+    let supervisor = helper_of(locked.id(), "tenure-supervisor");
+    let adopted = format!("\nPPid:\t{}\n", supervisor.expect("it runs"));
+    wait_until("the supervisor adopts them", || {
         orphans.iter().all(|pid| status(pid).contains(&adopted))
     });
-    // They end together, so the wrapper may get a single SIGCHLD.
+    // They end together, so the supervisor may get a single SIGCHLD.
     kill("-KILL", &orphans);
-    wait_until("the wrapper reaps them", || {
+    wait_until("the supervisor reaps them", || {
         !orphans.iter().any(|pid| status(pid).contains(&adopted))
     });
     assert_eq!(locked.try_wait().expect("it is a child"), None);
@@ -319,10 +306,11 @@ fn a_command_goes_on_when_the_clock_is_set() {
 }
 
 /// A command that changes its user while it runs, like sudo, can't be ended by this user any more.
+#[cfg(feature = "long-tests")]
 #[test]
 fn a_command_that_may_not_be_ended_is_told_of() {
-    if !rustix::process::geteuid().is_root() {
-        return println!("only root can make a program that takes its rights");
+    if !tenure_tests::skip::can_run("root", || rustix::process::geteuid().is_root()) {
+        return;
     }
     let service = Service::start();
     let (sudo, pid) = (service.file("sudo"), service.file("pid"));
@@ -344,7 +332,7 @@ fn a_command_that_may_not_be_ended_is_told_of() {
             .is_ok_and(|status| status.success())
     );
     fs::write(&pid, "").expect("there is room");
-    let script = format!("echo $$ >{pid}; exec sleep 3");
+    let script = format!("echo $$ >{pid}; exec head -c 1");
     let mut command = Command::new("setpriv");
     command.args([
         "--reuid",
@@ -356,15 +344,12 @@ fn a_command_that_may_not_be_ended_is_told_of() {
         "lock", "job", "--", &sudo, "--reuid", "0", "sh", "-c", &script,
     ]);
     command.env("TENURE_ENDPOINTS", &service.endpoint);
-    let mut locked = command.stderr(Stdio::piped()).spawn().expect("it runs");
+    command.stdin(Stdio::piped()).stderr(Stdio::piped());
+    let mut locked = command.spawn().expect("it runs");
     let mut errors = BufReader::new(locked.stderr.take().expect("it is piped")).lines();
     let warning = errors.next().and_then(Result::ok).unwrap_or_default();
     assert!(warning.contains("sudo tenure lock"), "{warning}");
-    let shown = service.good(&["show", "job", "-o", "json"]);
-    let shown: serde_json::Value = serde_json::from_str(&shown).expect("it is JSON");
-    let fence = shown["holders"][0]["fence"].to_string();
-    let unlock = ["force-unlock", "job", "--fence", &fence, "--reason", "test"];
-    service.good(&unlock);
+    force_unlock(&service, "job");
     let lost = errors.next().and_then(Result::ok).unwrap_or_default();
     assert!(lost.contains("STILL RUNS WITHOUT THE LOCK"), "{lost}");
     assert!(is_alive(&read(&pid)));

@@ -8,6 +8,7 @@ mod job;
 mod limits;
 mod locked;
 mod operators;
+mod process_tree;
 mod receiver;
 mod recipes;
 mod refused;

@@ -1,0 +1,65 @@
+//! Suspends and continues the wrapper with the command, since a shell sees only the wrapper.
+
+use super::process_tree::Process;
+use rustix::process::{Pid, Signal};
+use rustix::termios::{tcgetpgrp, tcsetpgrp};
+use std::fs::File;
+
+/// The supervisor's view of the shell's job.
+pub(super) struct Job {
+    wrapper: Process,
+    /// Whether the supervisor has suspended the wrapper, and must continue it.
+    has_suspended_wrapper: bool,
+    /// The process group that had the terminal when the job was suspended.
+    foreground: Option<Pid>,
+}
+
+impl Job {
+    pub(super) const fn new(wrapper: Process) -> Self {
+        Self {
+            wrapper,
+            has_suspended_wrapper: false,
+            foreground: None,
+        }
+    }
+
+    /// Whether a process is in the job's process group. An interactive shell moves to its own.
+    pub(super) fn contains(&self, process: &Process) -> bool {
+        process.group() == self.wrapper.group()
+    }
+
+    pub(super) fn is_suspended(&self) -> bool {
+        self.wrapper.is_suspended()
+    }
+
+    /// Suspends the wrapper. Returns `false` if there is no terminal, and so no shell to continue it.
+    pub(super) fn suspend(&mut self) -> bool {
+        let Ok(terminal) = File::open("/dev/tty") else {
+            return false;
+        };
+        self.foreground = tcgetpgrp(&terminal).ok();
+        self.has_suspended_wrapper = self.wrapper.signal(Signal::STOP);
+        true
+    }
+
+    /// Undoes [`Self::suspend`]. The command may have been continued or killed by its own number.
+    pub(super) fn resume(&mut self) {
+        if std::mem::take(&mut self.has_suspended_wrapper) {
+            self.wrapper.signal(Signal::CONT);
+        }
+    }
+
+    /// Returns the terminal to a command with a process group of its own. `fg` gives it to the job's.
+    pub(super) fn restore_terminal(&mut self, command: &Process) {
+        let number = |group: Pid| Some(group.as_raw_nonzero().get());
+        if let Some(before) = self.foreground.take()
+            && !self.contains(command)
+            && command.group() == number(before)
+            && let Ok(terminal) = File::open("/dev/tty")
+            && tcgetpgrp(&terminal).is_ok_and(|now| self.wrapper.group() == number(now))
+            && let Err(error) = tcsetpgrp(&terminal, before)
+        {
+            tracing::debug!(%error, "the command can't get the terminal back");
+        }
+    }
+}

@@ -1,0 +1,237 @@
+//! Finds and ends the descendants of this process, with the help of `/proc`.
+//!
+//! Under `unshare --pid` without a new mount, `/proc` belongs to an outer PID namespace, and numbers
+//! processes differently than system calls do. An *entry* is a number in `/proc`.
+
+use super::signals;
+use rustix::process::{Pid, Signal, geteuid};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+use std::{fmt, fs, io};
+use tenure_rt::clock;
+
+/// The name under which a keeper runs.
+pub(super) const KEEPER_NAME: &str = "tenure-keeper";
+
+/// How long a killed process may take to die. Only a process that hangs in the kernel takes longer.
+const KILL_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long the keeper of a nested `tenure lock` may take to release its lock.
+const NESTED_RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How often the processes are checked.
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
+
+/// A process in the PID namespace of this one, or below it.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub(super) struct Process {
+    entry: i32,
+    /// Its number for system calls.
+    pid: i32,
+    name: String,
+}
+
+impl fmt::Display for Process {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} (pid {})", self.name.escape_debug(), self.pid)
+    }
+}
+
+impl Process {
+    /// This process.
+    pub(super) fn current() -> io::Result<Self> {
+        let process = Stat::read("self").and_then(|stat| Self::new(stat, namespace_depth()));
+        process.ok_or_else(|| io::Error::other("/proc does not show this process: mount /proc"))
+    }
+
+    /// The child of this process with this number.
+    pub(super) fn child(pid: Pid) -> Option<Self> {
+        match namespace_depth() {
+            0 => Self::new(Stat::read(pid)?, 0),
+            _ => descendants().into_iter().find(|it| it.has_pid(pid)),
+        }
+    }
+
+    fn new(stat: Stat, depth: usize) -> Option<Self> {
+        let pid = match depth {
+            0 => stat.entry,
+            _ => status_number(stat.entry, "NSpid", depth)?,
+        };
+        let (entry, name) = (stat.entry, stat.name);
+        Some(Self { entry, pid, name })
+    }
+
+    pub(super) fn has_pid(&self, pid: Pid) -> bool {
+        self.pid == pid.as_raw_nonzero().get()
+    }
+
+    /// See [`signals::send`].
+    pub(super) fn signal(&self, signal: Signal) -> bool {
+        Pid::from_raw(self.pid).is_none_or(|pid| signals::send(pid, signal))
+    }
+
+    /// The number of its process group. It is 0 if the group began outside of this PID namespace;
+    /// the system calls for groups have no value for that.
+    pub(super) fn group(&self) -> Option<i32> {
+        match namespace_depth() {
+            0 => Stat::read(self.entry).map(|stat| stat.group),
+            depth => status_number(self.entry, "NSpgid", depth),
+        }
+    }
+
+    /// Whether a signal has suspended it.
+    pub(super) fn is_suspended(&self) -> bool {
+        Stat::read(self.entry).is_some_and(|stat| stat.state == "T")
+    }
+
+    fn is_keeper(&self) -> bool {
+        let args = fs::read(format!("/proc/{}/cmdline", self.entry)).unwrap_or_default();
+        args.split(|byte| *byte == 0).next() == Some(KEEPER_NAME.as_bytes())
+    }
+}
+
+/// The descendants of this process that are alive, each after its parent.
+pub(super) fn descendants() -> Vec<Process> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    let entries = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok());
+    let mut children: BTreeMap<i32, Vec<Stat>> = BTreeMap::new();
+    for stat in entries.filter_map(Stat::read) {
+        children.entry(stat.parent).or_default().push(stat);
+    }
+    let (mut found, depth) = (Vec::new(), namespace_depth());
+    let mut parents = Vec::from_iter(Stat::read("self").map(|stat| stat.entry));
+    while let Some(parent) = parents.pop() {
+        for child in children.remove(&parent).unwrap_or_default() {
+            parents.push(child.entry);
+            if child.is_alive() {
+                found.extend(Process::new(child, depth));
+            }
+        }
+    }
+    found
+}
+
+/// A descendant that runs as another user, so that this process may have no right to end it.
+pub(super) fn descendant_of_other_user() -> Option<Process> {
+    let own = Some(geteuid()).filter(|user| !user.is_root())?.as_raw();
+    let effective_user = |process: &Process| status_number::<u32>(process.entry, "Uid", 1);
+    let mut all = descendants().into_iter();
+    all.find(|process| effective_user(process).is_some_and(|user| user != own))
+}
+
+/// Kills all descendants but `spared`, and waits until they are dead. Returns those that are not.
+///
+/// The keepers of nested locks go last. They start no command, and each releases its lock and exits
+/// when its supervisor is dead.
+pub(super) async fn kill_descendants(spared: Option<Pid>) -> Vec<Process> {
+    let began = Instant::now();
+    let (mut timeout, mut was_done) = (KILL_TIMEOUT, false);
+    loop {
+        let spares_keepers = began.elapsed() < NESTED_RELEASE_TIMEOUT;
+        let mut alive = descendants();
+        alive.retain(|process| spared.is_none_or(|pid| !process.has_pid(pid)));
+        let mut is_done = true;
+        for process in &alive {
+            let mut signal = Signal::KILL;
+            if spares_keepers && process.is_keeper() {
+                (signal, timeout) = (Signal::CONT, NESTED_RELEASE_TIMEOUT + KILL_TIMEOUT);
+            }
+            is_done &= !process.signal(signal);
+        }
+        // A process may have ended while the list was read, after starting a child that is not in
+        // the list. So two lists in a row must have nothing to kill.
+        if is_done && was_done || began.elapsed() >= timeout {
+            return alive;
+        }
+        was_done = is_done;
+        clock::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// The signals that this process ignores, one bit for each.
+pub(super) fn ignored_signals() -> u64 {
+    let bits = status_field("self", "SigIgn").unwrap_or_default();
+    u64::from_str_radix(bits.trim(), 16).unwrap_or_default()
+}
+
+/// How far the PID namespace of this process is below that of `/proc`.
+fn namespace_depth() -> usize {
+    let numbers = status_field("self", "NSpid").unwrap_or_default();
+    numbers.split_whitespace().skip(1).count()
+}
+
+/// One of the numbers in a line such as `Uid: 1000 0 0 0`.
+fn status_number<T: std::str::FromStr>(entry: i32, name: &str, index: usize) -> Option<T> {
+    let numbers = status_field(entry, name)?;
+    numbers.split_whitespace().nth(index)?.parse().ok()
+}
+
+/// The value of a line of `/proc/ENTRY/status`.
+fn status_field(entry: impl fmt::Display, name: &str) -> Option<String> {
+    let status = fs::read(format!("/proc/{entry}/status")).ok()?;
+    let status = String::from_utf8_lossy(&status);
+    let mut lines = status.lines();
+    let value = lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
+    value.map(str::to_owned)
+}
+
+/// The content of `/proc/ENTRY/stat`.
+struct Stat {
+    entry: i32,
+    name: String,
+    state: String,
+    parent: i32,
+    group: i32,
+    threads: u32,
+}
+
+impl Stat {
+    fn read(entry: impl fmt::Display) -> Option<Self> {
+        let line = fs::read(format!("/proc/{entry}/stat")).ok()?;
+        Self::parse(&String::from_utf8_lossy(&line))
+    }
+
+    /// Reads `17 (name) S 1 …`. The name may contain any character.
+    fn parse(line: &str) -> Option<Self> {
+        let (entry, rest) = line.split_once(" (")?;
+        let (name, rest) = rest.rsplit_once(')')?;
+        let fields: Vec<&str> = rest.split_whitespace().collect();
+        Some(Self {
+            entry: entry.parse().ok()?,
+            name: name.to_owned(),
+            state: (*fields.first()?).to_owned(),
+            parent: fields.get(1)?.parse().ok()?,
+            group: fields.get(2)?.parse().ok()?,
+            threads: fields.get(17)?.parse().ok()?,
+        })
+    }
+
+    /// The first thread of a process may have ended while others run.
+    fn is_alive(&self) -> bool {
+        !matches!(&*self.state, "Z" | "X") || self.threads > 1
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Process, Stat};
+    use rustix::process::{getpgrp, getpid};
+
+    #[test]
+    fn a_process_may_have_any_name() {
+        let parse = |state, threads| {
+            let line = format!("7 (a) Z (b) {state} 4 7 7 0 -1 0 0 0 0 0 0 0 0 0 20 0 {threads} 0");
+            Stat::parse(&line).expect("it is valid")
+        };
+        let stat = parse("S", 1);
+        assert_eq!((stat.entry, &*stat.name, stat.parent), (7, "a) Z (b", 4));
+        assert!(stat.is_alive());
+        assert!(!parse("Z", 1).is_alive() && parse("Z", 2).is_alive());
+    }
+
+    #[test]
+    fn a_process_has_the_numbers_that_the_system_names() {
+        let process = Process::current().expect("/proc is mounted");
+        assert!(process.has_pid(getpid()));
+        assert_eq!(process.group(), Some(getpgrp().as_raw_nonzero().get()));
+    }
+}

@@ -1,0 +1,101 @@
+//! The keeper's side of the supervisor.
+
+use super::channel::Channel;
+use super::children::{ChildEvent, Children, adopt_orphans, this_program};
+use super::messages::{CommandResult, CommandStart, FromKeeper, ToKeeper};
+use super::process_tree::{Process, kill_descendants};
+use super::signals;
+use super::supervisor::SUPERVISE_ARG;
+use rustix::process::{Pid, Signal};
+use rustix::stdio::dup2_stdin;
+use std::ffi::OsString;
+use std::fs::File;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
+use std::time::Duration;
+use tenure_rt::sync::oneshot;
+use tenure_rt::{clock, spawn};
+
+/// How long the keeper waits at its end to reap the supervisor, which stays as long as a command
+/// that can't be killed.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The supervisor, as a child of the keeper.
+pub(super) struct SupervisorHandle {
+    pid: Pid,
+    channel: Channel<FromKeeper, ToKeeper>,
+    exited: oneshot::Receiver<()>,
+}
+
+impl SupervisorHandle {
+    /// Starts the supervisor, and hands it the standard input of this process: the socket to the
+    /// wrapper.
+    pub(super) fn spawn(command: &[OsString]) -> io::Result<Self> {
+        adopt_orphans()?;
+        let children = Children::watch()?;
+        let (socket, other_end) = UnixStream::pair()?;
+        let child = this_program("tenure-supervisor")
+            .arg(SUPERVISE_ARG)
+            .args(command)
+            .stdout(OwnedFd::from(other_end))
+            .spawn()?;
+        dup2_stdin(File::open("/dev/null")?)?;
+        let (pid, (has_exited, exited)) = (Pid::from_child(&child), oneshot::channel());
+        drop(spawn(reap(children, pid, has_exited)));
+        Ok(Self {
+            pid,
+            channel: Channel::new(socket)?,
+            exited,
+        })
+    }
+
+    /// Lets the command start.
+    pub(super) fn start_command(&mut self, start: CommandStart) {
+        self.channel.send(&FromKeeper::Start(start));
+    }
+
+    /// Has SIGTERM sent to all processes of the command.
+    pub(super) fn terminate_command(&mut self) {
+        self.channel.send(&FromKeeper::Terminate);
+    }
+
+    /// Kills all processes of the command, even if the supervisor hangs. Returns those that are
+    /// still alive.
+    pub(super) async fn kill_command(&mut self) -> Vec<Process> {
+        self.channel.close();
+        kill_descendants(Some(self.pid)).await
+    }
+
+    /// Waits until the lock is not needed any more.
+    pub(super) async fn finished(&mut self) -> CommandResult {
+        while let Some(message) = self.channel.recv().await {
+            match message {
+                ToKeeper::Notice(text) => eprintln!("tenure: {text}"),
+                ToKeeper::Finished(result) => return result,
+            }
+        }
+        self.kill_command().await; // the supervisor was killed
+        CommandResult::Failed(None)
+    }
+
+    /// Ends the supervisor and reaps it. Process 1 of a container may reap no orphans.
+    pub(super) async fn close(self) {
+        self.channel.close();
+        clock::timeout(EXIT_TIMEOUT, self.exited).await;
+    }
+}
+
+/// Reaps all children. Continues the supervisor whenever it is suspended with the shell's job.
+async fn reap(mut children: Children, supervisor: Pid, has_exited: oneshot::Sender<()>) {
+    let mut has_exited = Some(has_exited);
+    while let Some((pid, event)) = children.next().await {
+        match event {
+            ChildEvent::Stopped(_) if pid == supervisor => {
+                signals::send(pid, Signal::CONT);
+            }
+            ChildEvent::Ended(_) if pid == supervisor => drop(has_exited.take()),
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! Which processes `tenure lock` and `tenure work` end: all descendants of the command, and no
+//! others.
+
+use crate::limits::words;
+use crate::run::{Running, signal, signal_group};
+use crate::verbs::{Service, is_alive, read};
+use std::fs;
+use std::io::Write as _;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Command, Stdio};
+
+const TENURE: &str = env!("CARGO_BIN_EXE_tenure");
+
+/// The nearest descendant of a wrapper that was started under this name.
+pub(crate) fn helper_of(wrapper: u32, name: &str) -> Option<u32> {
+    let entries = fs::read_dir("/proc").expect("there are processes");
+    let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
+    let mut children = names
+        .filter_map(|name| name.parse().ok())
+        .filter(|pid: &u32| {
+            read(&format!("/proc/{pid}/status")).contains(&format!("\nPPid:\t{wrapper}\n"))
+        });
+    children.find_map(
+        |pid| match read(&format!("/proc/{pid}/cmdline")).starts_with(name) {
+            true => Some(pid),
+            false => helper_of(pid, name),
+        },
+    )
+}
+
+pub(crate) fn is_suspended(pid: u32) -> bool {
+    read(&format!("/proc/{pid}/status")).contains("\nState:\tT")
+}
+
+pub(crate) fn force_unlock(service: &Service, lock: &str) {
+    let fence = &service.values(&format!("show {lock}"))[0]["holders"][0]["fence"];
+    service.line(&format!(
+        "force-unlock {lock} --fence {fence} --reason test"
+    ));
+}
+
+/// The ways in which a command ends before its time.
+#[derive(Clone, Copy, Debug)]
+enum Ending {
+    ForceUnlock,
+    StopTimeout,
+    KillWrapper,
+    KillGroup,
+    Kill(&'static str),
+}
+
+impl Ending {
+    const ALL: [Self; 6] = [
+        Self::ForceUnlock,
+        Self::StopTimeout,
+        Self::KillWrapper,
+        Self::KillGroup,
+        Self::Kill("tenure-supervisor"),
+        Self::Kill("tenure-keeper"),
+    ];
+
+    /// Ends the command of a wrapper that holds `job`, and checks the wrapper's exit status.
+    fn apply(self, service: &Service, wrapper: &mut Running) {
+        let pid = wrapper.child.id();
+        match self {
+            Self::ForceUnlock => force_unlock(service, "job"),
+            Self::StopTimeout => signal("-TERM", pid),
+            Self::KillWrapper => signal("-KILL", pid),
+            Self::KillGroup => signal_group("-KILL", pid),
+            Self::Kill(name) => signal("-KILL", helper_of(pid, name).expect("it runs")),
+        }
+        let code = match self {
+            Self::ForceUnlock | Self::Kill("tenure-keeper") => Some(74),
+            Self::StopTimeout => Some(137),
+            Self::KillWrapper | Self::KillGroup => None,
+            Self::Kill(_) => Some(71),
+        };
+        let status = wrapper.child.wait().expect("it is a child");
+        assert_eq!(status.code(), code, "{self:?}");
+    }
+}
+
+/// A shell in a process group of its own, with `$TENURE`.
+fn shell(service: &Service, script: &str) -> Command {
+    let mut shell = Command::new("bash");
+    shell.args(["-c", script]).process_group(0);
+    shell.env("TENURE", TENURE);
+    shell.env("TENURE_ENDPOINTS", &service.endpoint);
+    shell
+}
+
+/// The command's processes ignore SIGTERM, and leave its environment, its session and their parent.
+/// One of them runs under a nested lock. The wrapper inherits a child that is not the command's.
+#[test]
+fn every_ending_kills_all_descendants_and_no_others_and_frees_nested_locks() {
+    let service = Service::start();
+    let job = service.file("job");
+    let steps = r#"
+        trap '' TERM
+        sleeper='echo began $$; exec sleep 600'
+        env -i /bin/sh -c "$sleeper" &
+        (setsid sh -c "$sleeper" &)
+        "$TENURE" lock inner --ttl none -- sh -c "$sleeper" &
+        sh -c "$sleeper""#;
+    fs::write(&job, steps).expect("there is room");
+    let script = format!(
+        r#"setsid sed -u 's/^/still /' <&0 &
+           exec "$TENURE" lock job -q --ttl 10m --stop-timeout 50ms -- sh {job} </dev/null"#
+    );
+    for ending in Ending::ALL {
+        let mut wrapper = Running::run(shell(&service, &script).stdin(Stdio::piped()));
+        let mut other_child = wrapper.child.stdin.take().expect("it is piped");
+        let pids = [(); 4].map(|()| wrapper.line_with("began").replace("began ", ""));
+        ending.apply(&service, &mut wrapper);
+        if matches!(ending, Ending::Kill("tenure-keeper")) {
+            force_unlock(&service, "job"); // it would end with its ttl
+        }
+        service.line("lock job --wait 30s -- true");
+        assert!(!pids.iter().any(|pid| is_alive(pid)), "{ending:?}");
+        service.line("lock inner --wait 30s -- true");
+        writeln!(other_child, "there").expect("it reads");
+        wrapper.line_with("still there");
+    }
+}
+
+#[test]
+fn a_filter_for_the_output_gets_all_of_it() {
+    let service = Service::start();
+    for data in ["1", "2", "3"] {
+        service.good(&["push", "jobs", "--data", data]);
+    }
+    for (line, printed) in [
+        ("lock job -- seq 3", "3\n2\n1\n"),
+        ("work jobs --wait 0s -- cat", "123"),
+    ] {
+        // The filter writes nothing before the wrapper has ended.
+        let script = format!(r#"exec "$TENURE" {line} > >(tac)"#);
+        let output = shell(&service, &script).output().expect("it runs");
+        assert_eq!(String::from_utf8_lossy(&output.stdout), printed);
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert!(!errors.contains("left running"), "{errors}");
+    }
+}
+
+/// SIGTERM ends the shell at once, while the program under it cleans up.
+#[test]
+fn a_program_under_a_shell_gets_one_sigterm_and_the_stop_timeout() {
+    let service = Service::start();
+    let [job, go] = ["job", "go"].map(|name| service.file(name));
+    let steps = format!(
+        "trap 'echo term' TERM; echo began; until [ -e {go} ]; do sleep 0.01; done; echo clean"
+    );
+    fs::write(&job, steps).expect("there is room");
+    let start = |timeout: &str| {
+        let lock = format!(r#""$TENURE" lock job --stop-timeout {timeout}"#);
+        let script = format!("exec {lock} -- sh -c 'sh {job} 2>&-; true' 2>&1");
+        let mut wrapper = Running::run(&mut shell(&service, &script));
+        wrapper.line_with("began");
+        wrapper
+    };
+    let mut wrapper = start("1500ms");
+    signal_group("-TERM", wrapper.child.id());
+    assert_eq!(
+        wrapper.child.wait().expect("it is a child").code(),
+        Some(143)
+    );
+    for send in [signal_group, signal] {
+        let mut wrapper = start("10m");
+        send("-TERM", wrapper.child.id());
+        let mut lines = wrapper.lines_until("waiting for processes");
+        // Without a stop signal, a process would be killed by now.
+        let mut next = service.command(&words("lock job --wait 1200ms -- true"));
+        assert_eq!(next.output().expect("it runs").status.code(), Some(124));
+        fs::write(&go, "").expect("there is room");
+        lines.extend(wrapper.lines_until("clean"));
+        assert_eq!(lines.iter().filter(|line| *line == "term").count(), 1);
+        assert_eq!(
+            wrapper.child.wait().expect("it is a child").code(),
+            Some(143)
+        );
+        fs::remove_file(&go).expect("it is there");
+    }
+}
+
+/// `/proc` then has other numbers than the system calls. The shell is process 1 and stays, since its
+/// end would kill everything.
+#[cfg(feature = "long-tests")]
+#[test]
+fn a_lost_lock_ends_the_command_in_a_pid_namespace_without_its_own_proc() {
+    let unshare = "unshare --user --map-root-user --pid --fork --kill-child";
+    let service = Service::start();
+    let has_namespaces = || {
+        let status = shell(&service, &format!("{unshare} true")).status();
+        status.is_ok_and(|status| status.success())
+    };
+    if !tenure_tests::skip::can_run("namespaces", has_namespaces) {
+        return;
+    }
+    let job = service.file("job");
+    let sleeper = "read pid _ </proc/self/stat; echo began $pid; exec sleep 600";
+    fs::write(&job, format!("sh -c '{sleeper}' & {sleeper}")).expect("there is room");
+    let steps = format!(r#""$TENURE" lock job -- sh {job}; echo ended with $?; exec sleep 600"#);
+    let script = format!("exec {unshare} sh -c '{steps}'");
+    let mut namespace = Running::run(&mut shell(&service, &script));
+    let pids = [(); 2].map(|()| namespace.line_with("began").replace("began ", ""));
+    force_unlock(&service, "job");
+    namespace.line_with("ended with 74");
+    assert!(!pids.iter().any(|pid| is_alive(pid)));
+}
