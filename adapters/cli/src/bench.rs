@@ -25,7 +25,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::time::Duration;
 use tenure_core::time::HostTime;
 use tenure_core::token::ApiKey;
@@ -47,6 +47,15 @@ const WARM: u8 = 0;
 const COUNT: u8 = 1;
 const STOP: u8 = 2;
 
+/// How often a run that has counted no cycle in its time looks for the first one.
+const OVERTIME_SECONDS: f64 = 0.001;
+
+/// What a run and its clients share.
+struct Progress {
+    phase: AtomicU8,
+    has_counted: AtomicBool,
+}
+
 /// The arguments of `bench`.
 #[derive(Debug, Args)]
 pub(crate) struct Bench {
@@ -61,7 +70,7 @@ pub(crate) struct Bench {
     #[arg(long, value_name = "N", default_value_t = 64,
           value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub(crate) clients: u32,
-    /// Duration of the measurement.
+    /// Duration of the measurement. It lasts until at least one cycle is complete.
     #[arg(long, value_name = "SECONDS", default_value_t = 5.0, value_parser = seconds)]
     pub(crate) seconds: f64,
     /// Duration of the warm-up before it.
@@ -177,7 +186,7 @@ async fn measure(bench: &Bench) -> Result<RunReport, Exit> {
     })
 }
 
-/// The result of a measurement.
+/// The result of a measurement, with at least one cycle.
 struct Measurement {
     took: Duration,
     samples: Samples,
@@ -202,7 +211,11 @@ async fn count_at(
     own: Option<&LocalCluster>,
 ) -> Result<Measurement, Exit> {
     let usage = || own.map_or(Ok(ResourceUsage::default()), LocalCluster::usage);
-    let (target, phase) = (Arc::new(target), Arc::new(AtomicU8::new(WARM)));
+    let target = Arc::new(target);
+    let progress = Arc::new(Progress {
+        phase: AtomicU8::new(WARM),
+        has_counted: AtomicBool::new(false),
+    });
     let (tell, mut errors) = mpsc::channel(1);
     let mut clients = Vec::new();
     for number in 0..bench.clients {
@@ -210,7 +223,7 @@ async fn count_at(
             true => "bench/one".to_owned(),
             false => format!("bench/{number}"),
         };
-        let ran = client(Arc::clone(&target), Arc::clone(&phase), number, key);
+        let ran = client(Arc::clone(&target), Arc::clone(&progress), number, key);
         let tell = tell.clone();
         // One error is enough.
         let report = move |error: &io::Error| drop(tell.try_send(no_service(error)));
@@ -224,9 +237,13 @@ async fn count_at(
     run_for(bench.warm_up).await?;
     let before = usage()?;
     let begin = clock::now();
-    phase.store(COUNT, Ordering::Relaxed);
+    progress.phase.store(COUNT, Ordering::Relaxed);
     run_for(bench.seconds).await?;
-    phase.store(STOP, Ordering::Relaxed);
+    // Without a cycle there is no figure, and the ratio of two runs is no number.
+    while !progress.has_counted.load(Ordering::Relaxed) {
+        run_for(OVERTIME_SECONDS).await?;
+    }
+    progress.phase.store(STOP, Ordering::Relaxed);
     let took = clock::now().since(begin);
     let usage = usage()?.since(&before);
 
@@ -287,11 +304,11 @@ impl BenchClient {
 /// phase.
 async fn client(
     target: Arc<Target>,
-    phase: Arc<AtomicU8>,
+    progress: Arc<Progress>,
     number: u32,
     key: String,
 ) -> io::Result<Samples> {
-    let phase = || phase.load(Ordering::Relaxed);
+    let phase = || progress.phase.load(Ordering::Relaxed);
     let mut samples = Samples::default();
     let mut client = BenchClient::connect(&target, &key, number).await?;
     while phase() != STOP {
@@ -299,6 +316,7 @@ async fn client(
         let held = client.cycle().await?;
         if before == COUNT && phase() == COUNT {
             samples.note(held.since(begin), clock::now().since(begin));
+            progress.has_counted.store(true, Ordering::Relaxed);
         }
     }
     Ok(samples)

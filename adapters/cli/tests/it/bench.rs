@@ -3,27 +3,40 @@
 use crate::run::output;
 use serde_json::Value;
 
-#[test]
-fn the_cost_of_tls_is_measured() {
+/// The result of a bench with one server and one client, which counts for so many seconds.
+fn measure(seconds: &str, mode: &[&str]) -> Value {
     let folder = tempfile::tempdir().expect("there is room");
     let data = folder.path().to_str().expect("it is text");
-    let brief = [
-        "--servers",
-        "1",
-        "--clients",
-        "1",
-        "--seconds",
-        "0.1",
-        "--warm-up",
-        "0",
-    ];
-    let words = [&["bench", "--tls", "--json", "--data", data], &brief[..]].concat();
-    let ended = output(&words);
+    let small = ["--servers", "1", "--clients", "1", "--warm-up", "0"];
+    let words = ["bench", "--json", "--data", data, "--seconds", seconds];
+    let ended = output(&[&words[..], &small, mode].concat());
     let error = String::from_utf8_lossy(&ended.stderr);
-    assert!(ended.status.success(), "{error}");
-    let measured: Value = serde_json::from_slice(&ended.stdout).expect("it is JSON");
+    assert!(ended.status.success(), "{mode:?}: {error}");
+    let text = String::from_utf8_lossy(&ended.stdout);
+    serde_json::from_str(&text).unwrap_or_else(|error| panic!("{mode:?}: {error}: {text}"))
+}
+
+#[test]
+fn the_cost_of_tls_is_measured() {
+    let measured = measure("0.1", &["--tls"]);
     for name in ["cpu_ns_a_cycle", "cpu_ns_a_cycle_tls", "cpu_ns_a_handshake"] {
         assert!(measured[name].as_u64() > Some(0), "{name}: {measured}");
+    }
+}
+
+/// On a busy machine any time may be too short.
+#[test]
+fn a_time_that_is_too_short_for_a_cycle_still_gives_figures() {
+    for mode in ["--native", "--http", "--contend"] {
+        let measured = measure("0", &[mode]);
+        assert!(measured["cycles"].as_u64() > Some(0), "{mode}: {measured}");
+    }
+    for mode in ["--tls", "--waiters=1"] {
+        let measured = measure("0", &[mode]);
+        for figure in ["cycles_per_s", "p50_ms", "p99_ms"] {
+            let ratio = measured[figure]["ratio"].as_f64();
+            assert!(ratio.is_some(), "{mode}: {measured}");
+        }
     }
 }
 
