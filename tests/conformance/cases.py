@@ -12,11 +12,13 @@ import time
 from collections.abc import Awaitable, Callable
 
 from cluster import Json, until
-from scene import LONG, Call, Refused, Scene, refused, safe
+from scene import LONG, Call, Refused, Scene, Unsafe, refused, safe
 
 Case = Callable[[Scene], Awaitable[None]]
 CASES: list[Case] = []
 TIMED: list[Case] = []
+# A holder that has not reported its loss for so long never will.
+LOSS_SECONDS = 60
 
 
 def case(function: Case) -> Case:
@@ -30,13 +32,25 @@ def timed(function: Case) -> Case:
     return case(function)
 
 
+async def loss_of(lock: Call) -> Json:
+    """The holder's report of a loss that has occurred."""
+    try:
+        return await asyncio.wait_for(lock.event(), LOSS_SECONDS)
+    except TimeoutError:
+        raise Unsafe("it is never told of its loss") from None
+
+
+def check_loss(lost: Json, deadline: float, is_paused: bool = False) -> None:
+    """A holder neither trusts its lock at the deadline, nor works on without having been told."""
+    safe(lost["trusted"] < deadline, f"it was held {lost['trusted'] - deadline:.3f} s too long")
+    safe(is_paused or lost["untold"] < deadline, f"told {lost['untold'] - deadline:.3f} s too late")
+
+
 async def stops_first(lock: Call, rival: Awaitable[float], is_paused: bool = False) -> None:
     """The holder's last step of work comes before the rival has the lock."""
     granted = await rival
-    lost = await lock.event()
-    safe(lost["trusted"] < granted, f"it was held {lost['trusted'] - granted:.3f} s too long")
+    check_loss(await loss_of(lock), granted, is_paused)
     safe(not (await lock.then("check")).ok["held"], "it is held after its loss")
-    assert is_paused or lost["untold"] < granted, f"told {lost['untold'] - granted:.3f} s too late"
 
 
 # Time
@@ -48,9 +62,9 @@ async def renewals_keep_a_lock_through_kills_and_cuts(s: Scene) -> None:
     rival = asyncio.create_task(s.rival())
     for _ in range(3):
         await asyncio.gather(s.storm(), asyncio.sleep(s.renewed / 2500))
-    is_taken = rival.done()
+    if rival.done():  # a slow machine may cost the lock, but the holder must have stopped
+        await stops_first(lock, rival)
     assert await lock.is_held()
-    safe(not is_taken, "the rival has it too")
     await lock.then("release")
     await rival
 
@@ -149,9 +163,10 @@ async def the_holder_of_a_taken_lock_is_told_before_its_ttl_ends(s: Scene) -> No
     path = f"/v1/locks/{s.name}:force-unlock"
     await s.cluster.ask(f"POST {path}", fence=lock.fence, hard=True, reason="x")
     await s.storm()
-    lost = await lock.event()
-    assert began < lost["trusted"] <= lost["untold"] < began + 6 * s.short / 1000
-    assert not await lock.is_held()
+    lost = await loss_of(lock)
+    check_loss(lost, began + 6 * s.short / 1000)
+    safe(not await lock.is_held(), "it is held after its loss")
+    assert began < lost["trusted"] <= lost["untold"]
 
 
 # Locks
@@ -188,7 +203,7 @@ async def contenders_take_turns(s: Scene) -> None:
 
     await asyncio.gather(storms, contend(), contend(), contend())
     for (fence, _, ended), (later, began, _) in itertools.pairwise(sorted(turns)):
-        assert fence < later and ended < began
+        safe(fence < later and ended < began, "two had their turns at once")
 
 
 @timed

@@ -6,7 +6,9 @@ import json
 import os
 import re
 import resource
+import shutil
 import signal
+import subprocess
 import sys
 import tempfile
 import time
@@ -15,7 +17,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 from pathlib import Path
 
-from cases import CASES, TIMED, Case
+from cases import CASES, TIMED, Case, check_loss
 from cluster import ENVIRONMENT, Cluster
 from scene import Clusters, Driver, Refused, Scene, Unsafe
 
@@ -23,6 +25,8 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 PYTHON = ROOT / "adapters/clients/python"
 NODE = ROOT / "adapters/clients/node"
+# A folder for each release that has these clients, with programs that were written for them.
+PROGRAMS = ROOT / "tests/released/programs"
 # These only end a test that hangs. The first is below the ttl `LONG` of the cases.
 CASE_SECONDS = 150
 CHECK_SECONDS = 300
@@ -39,6 +43,16 @@ def may_be_slowness(case: Case, error: Exception) -> bool:
     if isinstance(error, Refused) and error.code == "unavailable":
         return True
     return case in TIMED and not isinstance(error, Unsafe)
+
+
+async def a_late_holder_is_never_excused() -> None:
+    for lost in ({"trusted": 1.0, "untold": 2.1}, {"trusted": 2.1, "untold": 2.1}):
+        try:
+            check_loss(lost, deadline=2.0)
+        except AssertionError as error:
+            assert not any(may_be_slowness(case, error) for case in CASES), lost
+        else:
+            raise AssertionError(f"{lost} passes")
 
 
 class Run:
@@ -106,11 +120,11 @@ class Run:
                 slow.clear()
                 await asyncio.gather(*(work(waiting, pace) for _ in range(CASES_AT_ONCE)))
 
-    async def output(self, *command: str | Path, input: str = "") -> str:
+    async def output(self, *command: str | Path, input: str = "", **variables: str) -> str:
         """Runs a program, which must succeed, with the address of the calm server."""
         pipe, place = asyncio.subprocess.PIPE, {"TENURE_URLS": self.clusters.calm.urls[0]}
         process = await asyncio.create_subprocess_exec(
-            *command, stdin=pipe, stdout=pipe, stderr=pipe, env=ENVIRONMENT | place
+            *command, stdin=pipe, stdout=pipe, stderr=pipe, env=ENVIRONMENT | place | variables
         )
         try:
             said, errors = await process.communicate(input.encode())
@@ -139,6 +153,39 @@ class Run:
             for text in re.findall("prints: (.*)", block):
                 assert re.search(re.escape(text).replace("…", ".+"), said), f"{block}\n{said}"
 
+    def released_client(self, commit: str, language: str) -> Path:
+        """Takes a client of a release out of the git history. Returns its folder."""
+        folder = self.room / "released" / commit / language
+        shutil.rmtree(folder, ignore_errors=True)
+        folder.mkdir(parents=True)
+        tree = f"{commit}:adapters/clients/{language}"
+        archive = subprocess.check_output(["git", "archive", tree], cwd=ROOT)
+        subprocess.run(["tar", "-x"], input=archive, cwd=folder, check=True)
+        return folder
+
+    async def python_program(self, commit: str, is_released: bool) -> None:
+        """Runs the program of a release, with the installed client or with that of the release."""
+        path = str(self.released_client(commit, "python") / "src") if is_released else ""
+        said = await self.output(sys.executable, PROGRAMS / commit / "program.py", PYTHONPATH=path)
+        assert said.startswith(path or sys.prefix), f"it used the client in {said}"
+
+    async def node_program(self, commit: str, is_released: bool) -> None:
+        """Like `python_program`. `install-node` compiled it with the installed types."""
+        program = self.room / f"node/tools/test/program-{commit}.js"
+        if is_released:  # inside of a package, its own name means that package
+            program = Path(shutil.copy(program, self.released_client(commit, "node")))
+        await self.output("node", program)
+
+    async def programs(self, language: str, run: Callable[[str, bool], Awaitable[None]]) -> None:
+        for commit in sorted(folder.name for folder in PROGRAMS.iterdir()):
+            await self.test(f"{language}::program_of_{commit}", partial(run, commit, False))
+            name = f"{language}::client_of_{commit}"
+            if "releases" in os.environ.get("TENURE_SKIP", "").split(","):
+                print(f"SKIPPED (releases): {name}", flush=True)
+                self.passed += 1  # as cargo counts it
+            else:
+                await self.test(name, partial(run, commit, True))
+
     async def python_checks(self) -> None:
         types, generator = PYTHON / "src/tenure/_schema.py", PYTHON / "generate.py"
         await self.test(
@@ -149,6 +196,7 @@ class Run:
             lambda: self.output(sys.executable, PYTHON / "tests/test_client.py"),
         )
         await self.test("python::examples", lambda: self.examples("python"))
+        await self.programs("python", self.python_program)
 
     async def node_checks(self) -> None:
         types, generator = NODE / "src/openapi.ts", self.room / "node/tools/scripts/types.mjs"
@@ -158,6 +206,7 @@ class Run:
         own = ["node", "--test", "--test-force-exit"]  # a failed test may still hold a lock
         await self.test("node::own_tests", lambda: self.output(*own, *tests))
         await self.test("node::examples", lambda: self.examples("js"))
+        await self.programs("node", self.node_program)
 
 
 async def main(room: Path, drivers: list[str], data: Path) -> bool:
@@ -176,6 +225,7 @@ async def main(room: Path, drivers: list[str], data: Path) -> bool:
             await asyncio.gather(*(cluster.start() for cluster in vars(clusters).values()))
         checks = [run.node_checks()] if "node" in drivers else []
         checks += [run.python_checks()] if any("python" in name for name in drivers) else []
+        checks += [run.test("runner::late_holders", a_late_holder_is_never_excused)]
         await asyncio.gather(*checks)  # first, since they need the processor and the cases time
         await run.cases(drivers)
     finally:

@@ -29,7 +29,7 @@ class Refused(Exception):
 
 
 class Unsafe(AssertionError):
-    """A client relied on a lock that it did not have. No slow machine excuses that."""
+    """A client relied on a lost lock, or told of the loss too late. No slow machine excuses it."""
 
 
 def safe(condition: object, otherwise: str) -> None:

@@ -1,5 +1,6 @@
 // Drives the TypeScript client for the conformance suite, by the protocol of ../README.md.
 import { createInterface } from "node:readline";
+import { setImmediate } from "node:timers/promises";
 import { Client } from "tenure";
 
 const STEP_MS = 20;
@@ -16,8 +17,10 @@ const describe = (leader) => (leader ? { fence: String(leader.fence), value: lea
 // Works in steps until the client tells of a loss, or the returned function is called.
 function work(handle, lock) {
     let [untold, trusted] = [0, 0];
-    const steps = setInterval(() => {
+    const steps = setInterval(async () => {
         const at = monotonic();
+        // After a pause of the process, the client's timer is as overdue as this one.
+        await setImmediate();
         if (lock.signal.aborted) return;
         untold = at;
         if (lock.held) trusted = at;

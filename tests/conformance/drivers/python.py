@@ -142,8 +142,10 @@ async def hold_in_task(ask: Json) -> None:
             del cancels[ask["id"]]
             try:
                 while not work.ending:
-                    work.step(time.monotonic())
+                    at = time.monotonic()
+                    # After a pause of the process, the client's overdue timer runs meanwhile.
                     await asyncio.sleep(STEP)
+                    work.step(at)
             except asyncio.CancelledError:
                 work.told()
                 raise
