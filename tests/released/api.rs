@@ -5,6 +5,7 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE};
+use tenure_tests::release::Release;
 
 /// The fields of a schema that limit a value.
 const BOUNDS: [&str; 11] = [
@@ -72,7 +73,11 @@ fn all_of_the_interface_is_there() {
     members.start_all();
     let http = Http::connect(members.http(1), PATIENCE);
     let new = http.and_then(|mut http| http.ask("GET", "/openapi.json", &[], PATIENCE));
-    let mut broken = compare(&released(), &new.expect("it answers").json());
+    let new = new.expect("it answers").json();
+    let releases = Release::all().into_iter();
+    let mut broken: Vec<_> = releases
+        .flat_map(|release| compare(&document(release), &new))
+        .collect();
     broken.retain(|what| {
         let is_count = what.ends_with("Items is another one");
         !is_count || !LISTS.iter().any(|list| what.starts_with(list))
@@ -82,7 +87,7 @@ fn all_of_the_interface_is_there() {
 
 #[test]
 fn what_breaks_a_client_is_found() {
-    let old = released();
+    let old = document(Release::all()[0]);
     assert_eq!(compare(&old, &old), Vec::<String>::new());
     let grant = "/components/schemas/GrantBody";
     let acquire = "/paths/~1v1~1locks~1{lock}/post";
@@ -112,8 +117,8 @@ fn what_breaks_a_client_is_found() {
     }
 }
 
-fn released() -> Value {
-    serde_json::from_str(include_str!("data/openapi.json")).expect("it is JSON")
+fn document(release: Release) -> Value {
+    serde_json::from_str(&release.text("openapi.json")).expect("it is JSON")
 }
 
 fn compare(old: &Value, new: &Value) -> Vec<String> {

@@ -2,11 +2,13 @@
 //! release.
 
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::{Command, Output};
 use tenure_tests::binary::tenure;
 use tenure_tests::loopback::own_address;
 use tenure_tests::members::{Members, PATIENCE};
+use tenure_tests::release::Release;
 
 /// The example of RFC 8410, 10.3. `--key` reads its file at once.
 const KEY: &str = "-----BEGIN PRIVATE KEY-----\n\
@@ -17,8 +19,12 @@ const KEY: &str = "-----BEGIN PRIVATE KEY-----\n\
 fn every_command_takes_its_flags() {
     let folder = tempfile::tempdir().expect("a folder can be made");
     std::fs::write(folder.path().join("key.pem"), KEY).expect("it can be written");
-    let lines = include_str!("data/commands.txt").lines();
-    assert!(lines.clone().count() > 40, "the list is whole");
+    let mut lines = BTreeSet::new();
+    for release in Release::all() {
+        let text = release.text("commands.txt");
+        assert!(text.lines().count() > 40, "the list is whole");
+        lines.extend(text.lines().map(str::to_owned));
+    }
     for line in lines {
         // `--help` comes last, so everything before it was parsed.
         let words = line.split('\t').chain(["--help"]);
@@ -62,7 +68,7 @@ fn the_environment_says_what_it_said() {
     assert!(released.status.success(), "{released:?}");
 }
 
-/// The files in `data/three.tar.gz` have all fields of a member of a list.
+/// The files in `three.tar.gz` have all fields of a member of a list.
 #[test]
 fn a_file_of_one_that_joins_is_understood() {
     let folder = tempfile::tempdir().expect("a folder can be made");

@@ -6,6 +6,7 @@ use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use tenure_core::wire::peer;
 use tenure_tests::members::{Members, PATIENCE};
+use tenure_tests::release::Release;
 
 /// The register that tells what happened to a lock. Its value depends on the moment of the request.
 const WHAT: u16 = 0x000f;
@@ -20,12 +21,18 @@ struct Command {
     value: Option<u32>,
 }
 
-/// Each line of `data/frames.txt` has the name of a request, its bytes, and those of the answer.
 #[test]
 fn a_client_of_a_release_is_answered_as_it_was() {
+    for release in Release::all() {
+        replay(&release.text("frames.txt"));
+    }
+}
+
+/// Each line of `frames` has the name of a request, its bytes, and those of the answer.
+fn replay(frames: &str) {
     let mut members = Members::new(1);
     members.start_all();
-    for line in include_str!("data/frames.txt").lines() {
+    for line in frames.lines() {
         let words: Vec<&str> = line.split(' ').collect();
         let [name, said, heard] = words[..] else {
             panic!("three words: {line}");

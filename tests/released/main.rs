@@ -8,10 +8,12 @@ mod frames;
 mod matched;
 #[expect(deprecated, reason = "a program of a release uses the old names")]
 mod program;
+mod program_with_queues;
 mod rolling;
 mod same;
 mod secured;
 mod service;
 mod store;
 mod stored;
+mod stored_secure;
 mod unready;

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""make.py BINARY [PORT]: writes the data directories in `data/` with the servers of a released version.
+"""make.py BINARY FOLDER [PORT]: writes data directories and interfaces with the program of a new release.
 
 Each `NAME.tar.gz` has a `NAME.json` with the requests and answers by name, and the last state of all lists.
 """
@@ -19,7 +19,8 @@ import threading
 import time
 
 BINARY = os.path.abspath(sys.argv[1])
-PORT = int(sys.argv[2]) if len(sys.argv) > 2 else 24000
+DATA = os.path.abspath(sys.argv[2])
+PORT = int(sys.argv[3]) if len(sys.argv) > 3 else 24000
 HERE = os.path.dirname(os.path.abspath(__file__))
 DAY = "24h"
 # Commands whose output a program may read. The last two connect to the server's former address, so only members run them.
@@ -28,7 +29,7 @@ PRINTED_OF_MEMBERS = [*PRINTED, "queue", "sessions"]
 # The members of a cluster connect to their former addresses, so this address belongs to no other program.
 MEMBERS = "127.77.0.1"
 # The lists that the test compares, in each zone.
-LISTS = ["locks?limit=1000", "tickets?limit=1000", "sessions?limit=1000"]
+LISTS = ["locks?limit=1000", "tickets?limit=1000", "sessions?limit=1000", "limits", "queues", "queues/jobs/items"]
 
 
 class Server:
@@ -92,7 +93,7 @@ class Server:
             for what in LISTS:
                 target = f"/v1/zones/{zone}/{what}"
                 looks[target] = self.raw("GET", target)[1]
-        for target in ["/v1/config", "/v1/config/history", "/v1/members", "/.well-known/jwks.json"]:
+        for target in ["/v1/config", "/v1/config/history", "/v1/members", "/v1/users", "/.well-known/jwks.json"]:
             looks[target] = self.raw("GET", target)[1]
         for command in printed:
             words = [*command.split(), "-o", "json", "--endpoints", f"{self.address[0]}:{self.address[1] + 1}"]
@@ -218,6 +219,28 @@ def written(server):
     server.ask("invitation", 200, "POST", "/v1/members:invite", "role=observer&approve=true&ttl=7d&by=ann")
 
 
+def queued(server):
+    """Users, limits, and items in each state that lasts."""
+    def push(name, words):
+        server.ask(name, 200, "POST", "/v1/queues/jobs/items", words)
+
+    def take(name, channel):
+        words = {"selector": f'name="{channel}"', "holder": "worker", "ttl": DAY}
+        return server.ask(name, 200, "POST", "/v1/queues/jobs:take", words)
+
+    server.ask("user", 200, "POST", "/v1/users", "user=ci&right=lock deploy/*&by=ann")
+    server.ask("limit", 201, "PUT", "/v1/limits/per-repo", "group=repo&max=3")
+    server.ask("override", 201, "PUT", "/v1/limits/per-repo/overrides/web", 'group=repo="web"&max=1')
+    server.ask("limited", 200, "POST", "/v1/locks", f'limits=repo="web"&holder=ann&ttl={DAY}')
+    push("taken item", 'channel=name="taken"&data=first')
+    push("item behind it", 'channel=name="taken"&data=second&priority=7&retry=back')
+    take("has an item", "taken")
+    push("failed item", 'channel=name="failed"&data=bad&attempts=1')
+    attempt = take("fails", "failed")
+    server.ask("has failed", 200, "POST", f"{attempt['location']}:fail", Lock_Token=attempt["token"])
+    push("delayed item", f'channel=name="delayed"&data=later&delay={DAY}')
+
+
 def waiters(server):
     """Claims that wait; each lock is held already."""
     def wait(name, target, body=None, **headers):
@@ -235,7 +258,8 @@ def waiters(server):
 
 def connected(server):
     """Locks and claims that end with a connection."""
-    server.begin("POST", f"/v1/locks/leased?holder=dan&wait={DAY}")
+    # A waiting claim without a key would end a moment after the next start.
+    server.begin("POST", f"/v1/locks/leased?holder=dan&wait={DAY}", Idempotency_Key="dan")
     token = server.told["shared"]["answer"]["token"]
     server.begin("PATCH", f"/v1/locks/shared?mode=exclusive&wait={DAY}", Lock_Token=token, Idempotency_Key="converts")
     for lock, waiting in [("leased", 4), ("shared", 1)]:
@@ -287,11 +311,11 @@ def keep(name, server, folders):
     time.sleep(0.1)
     for each in server:
         each.kill()
-    with open(f"{HERE}/data/{name}.json", "w", encoding="utf-8") as file:
+    with open(f"{DATA}/{name}.json", "w", encoding="utf-8") as file:
         json.dump({"told": server[0].told, "looks": looks}, file, indent=1, sort_keys=True)
         file.write("\n")
     folder = os.path.dirname(folders[0])
-    subprocess.run(["tar", "--sparse", "--owner=0", "--group=0", "-czf", f"{HERE}/data/{name}.tar.gz", "-C", folder,
+    subprocess.run(["tar", "--sparse", "--owner=0", "--group=0", "-czf", f"{DATA}/{name}.tar.gz", "-C", folder,
                     *map(os.path.basename, folders)], check=True)
 
 
@@ -300,9 +324,9 @@ def alone(folder):
     data = f"{folder}/data"
     server = Server(("127.0.0.1", PORT), data, ["--bootstrap", "--listen", f"127.0.0.1:{PORT}", "--data", data])
     server.wait_until_ready()
-    for part in [holders, sessions, written, waiters, connected, lately]:
+    for part in [holders, sessions, written, queued, waiters, connected, lately]:
         part(server)
-    with open(f"{HERE}/data/openapi.json", "w", encoding="utf-8") as file:
+    with open(f"{DATA}/openapi.json", "w", encoding="utf-8") as file:
         json.dump(server.raw("GET", "/openapi.json")[1], file, separators=(",", ":"))
     keep("log", [server], [data])
 
@@ -312,7 +336,7 @@ def behind_a_snapshot(folder):
     old, data, secret = f"{folder}/old", f"{folder}/data", f"{folder}/secret"
     first = Server(("127.0.0.1", PORT), old, ["--bootstrap", "--listen", f"127.0.0.1:{PORT}", "--data", old])
     first.wait_until_ready()
-    for part in [holders, sessions, written, waiters]:
+    for part in [holders, sessions, written, queued, waiters]:
         part(first)
     fill(first, 2)
     # The log before the first snapshot is gone a moment later, and a newcomer needs the second.
@@ -351,19 +375,21 @@ def three(folder):
         servers.append(Server((MEMBERS, 7600 + 10 * (member - 1)), data, ["--config", file]))
     for server in servers:
         server.wait_until_ready()
-    for part in [holders, sessions, written, waiters, connected, lately]:
+    for part in [holders, sessions, written, queued, waiters, connected, lately]:
         part(servers[0])
     names = [f"data-{m}" for m in members] + [f"{m}.toml" for m in members] + ["token.key"]
     keep("three", servers, [f"{folder}/{name}" for name in names])
 
 
 def frames(folder):
-    """What a server answers to each request of `tests/vectors/client_requests.txt`, as it is on the wire."""
+    """What a server answers to each golden request of `tests/vectors`, as it is on the wire."""
     server = Server(("127.0.0.1", PORT), folder, ["--bootstrap", "--listen", f"127.0.0.1:{PORT}", "--data", folder])
     server.wait_until_ready()
     lines = []
     with open(f"{HERE}/../vectors/client_requests.txt", encoding="ascii") as requests:
         golden = [line.split() for line in requests if not line.startswith("#")]
+    with open(f"{HERE}/../vectors/client_work.txt", encoding="ascii") as pairs:
+        golden += [line.split() for line in pairs if not line.startswith("#")][::2]
     for number, (name, request) in enumerate(golden, 1):
         # Each has the name of its own that follows the command `REQUEST_ID`.
         request = f"4001{number:032x}" + request.removeprefix("4001")[32:]
@@ -371,7 +397,7 @@ def frames(folder):
         request = request.replace("30030000000000002710", "3003000000000036ee80")
         with socket.create_connection((server.address[0], PORT + 1)) as stream:
             stream.sendall(bytes.fromhex(request))
-            stream.settimeout(0.1)
+            stream.settimeout(1)
             heard = b""
             try:
                 while piece := stream.recv(65536):
@@ -380,7 +406,7 @@ def frames(folder):
                 pass
         lines.append(f"{name} {request} {heard.hex()}\n")
     server.kill()
-    with open(f"{HERE}/data/frames.txt", "w", encoding="ascii") as file:
+    with open(f"{DATA}/frames.txt", "w", encoding="ascii") as file:
         file.writelines(lines)
 
 
@@ -392,6 +418,8 @@ VALUES = {
     "NAME=VALUE": "locks=1", "NAMES": "env,-shard", "OUTPUT": "json", "PAIRS": "{env=1u8}", "PORT": "7600",
     "PREFIX": "name", "PROGRAM": "program", "SECONDS": "1", "SESSION": "1" * 32, "SHELL": "bash", "TEXT": "text",
     "TICKET": "7", "TIME": "30s", "TIMES": "1", "TOKEN": "7." + "1" * 64, "ZONE": "zone",
+    "HOST": "127.0.0.1", "HOST,…": "localhost", "LIMIT": "name", "N|none": "1", "ORDER": "oldest", "PATH": "data", "QUEUE": "name",
+    "RETRY": "back", "RIGHT": "lock deploy/*", "SECRET": "@key.pem", "TEXT|@FILE|@-": "text", "URL": "http://127.0.0.1:7609", "USER": "name",
 }
 
 
@@ -402,7 +430,7 @@ def commands(folder):
     lines = []
     for page in sorted(os.listdir(f"{folder}/man")):
         name = page.removesuffix(".1").removeprefix("tenure").removeprefix("-")
-        verbs = name.split("-", 1) if name.startswith(("member-", "config-")) else [name]
+        verbs = name.split("-", 1) if name.startswith(("member-", "config-", "user-", "limit-", "snapshot-")) else [name]
         shown = subprocess.run([BINARY, *filter(None, [*verbs, "--help"])], check=True, capture_output=True, text=True).stdout
         usage = re.search("Usage: (.*)", shown)[1]
         if "<COMMAND>" in usage:
@@ -411,7 +439,7 @@ def commands(folder):
         for short, long, value in re.findall(r"^ +(?:(-\w), )?(--[\w-]+)(?: <(.+?)>)?(?:  |$)", shown, re.MULTILINE):
             if long != "--help":
                 words += [long, VALUES[value]] if value else [long]
-                short_words += [short, VALUES[value]] if short else []
+                short_words += ([short, VALUES[value]] if value else [short]) if short else []
         # What stands for itself comes after the flags, up to a command to run.
         free = re.sub(r"<--.*?> (?=<)|--\S+ <\S+>", "", usage.split(" -- ")[0])
         free = [VALUES[value] for value in re.findall(r"[<\[]([A-Z=]+)[>\]]", free) if value != "OPTIONS"]
@@ -420,11 +448,12 @@ def commands(folder):
                 line += free
                 subprocess.run([BINARY, *line, "--help"], check=True, cwd=folder, stdout=subprocess.DEVNULL)
                 lines.append("\t".join(line) + "\n")
-    with open(f"{HERE}/data/commands.txt", "w", encoding="utf-8") as file:
+    with open(f"{DATA}/commands.txt", "w", encoding="utf-8") as file:
         file.writelines(lines)
 
 
 def main():
+    os.makedirs(DATA, exist_ok=True)
     for make in [commands, frames, alone, behind_a_snapshot, three]:
         with tempfile.TemporaryDirectory() as folder:
             make(folder)

@@ -39,7 +39,7 @@ fn is_moved_by_time(place: &str, name: &str, old: &Value, new: &Value) -> bool {
         return false;
     };
     let passed = match name {
-        "held_ms" | "waiting_ms" | "age_ms" => new - old,
+        "held_ms" | "waiting_ms" | "age_ms" | "oldest_ms" => new - old,
         "remaining_ms" | "lock_delay_remaining_ms" | "revoked_ms" => old - new,
         _ => return false,
     };

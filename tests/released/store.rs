@@ -10,11 +10,12 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
-use tenure_tests::binary::{tenure, tests};
+use tenure_tests::binary::tenure;
 use tenure_tests::full_log;
 use tenure_tests::http::{Http, Response};
 use tenure_tests::members::{PATIENCE, wait_until};
 use tenure_tests::process::Process;
+use tenure_tests::release::Release;
 
 /// A copy of a stored data directory, and the answers from the time when it was written.
 pub(crate) struct Store {
@@ -24,19 +25,23 @@ pub(crate) struct Store {
 }
 
 impl Store {
-    /// Unpacks `data/NAME.tar.gz` into a new folder.
+    /// Like [`Store::of`], with the first release.
     pub(crate) fn open(name: &str) -> Self {
-        let data = tests().join("released/data");
+        Self::of(Release::all()[0], name)
+    }
+
+    /// Unpacks `NAME.tar.gz` of a release into a new folder.
+    pub(crate) fn of(release: Release, name: &str) -> Self {
         let folder = tempfile::tempdir().expect("a folder can be made");
         let unpacked = Command::new("tar")
             .arg("-xzf")
-            .arg(data.join(format!("{name}.tar.gz")))
+            .arg(release.file(&format!("{name}.tar.gz")))
             .arg("-C")
             .arg(folder.path())
             .status();
         assert!(unpacked.expect("tar runs").success(), "{name} is unpacked");
-        let told = std::fs::read(data.join(format!("{name}.json"))).expect("it can be read");
-        let told = serde_json::from_slice(&told).expect("it is JSON");
+        let told = release.text(&format!("{name}.json"));
+        let told = serde_json::from_str(&told).expect("it is JSON");
         Self {
             folder,
             told,
@@ -44,13 +49,18 @@ impl Store {
         }
     }
 
+    /// Like [`Store::three_of`], with the first release.
+    pub(crate) fn open_three() -> (File, Self) {
+        Self::three_of(Release::all()[0])
+    }
+
     /// Unpacks the cluster of three. Its members look for each other at their old addresses, so only
     /// one test on a machine may run them: the one that has the returned file open.
-    pub(crate) fn open_three() -> (File, Self) {
+    pub(crate) fn three_of(release: Release) -> (File, Self) {
         let lock = File::create(std::env::temp_dir().join("tenure-released-three"));
         let lock = lock.expect("a file can be made");
         lock.lock().expect("it can be locked");
-        (lock, Self::open("three"))
+        (lock, Self::of(release, "three"))
     }
 
     /// The time since the copy was unpacked. No more agreed time has passed since the data was
@@ -82,6 +92,13 @@ impl Store {
         let answer = &self.told(name)["answer"][word];
         let text = answer.as_str().map(str::to_owned);
         text.unwrap_or_else(|| answer.to_string())
+    }
+
+    /// A secret of the secure cluster: one of its `keys` or `tokens`, by its name in
+    /// `make_secure.py`.
+    pub(crate) fn secret(&self, kind: &str, name: &str) -> &str {
+        let secret = self.told[kind][name].as_str();
+        secret.unwrap_or_else(|| panic!("none of the {kind} is called `{name}`"))
     }
 
     /// The names of the present snapshots.

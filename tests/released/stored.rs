@@ -7,6 +7,7 @@ use crate::store::{Server, Store};
 use serde_json::Value;
 use std::time::Duration;
 use tenure_tests::loopback::own_address;
+use tenure_tests::release::Release;
 
 /// Locks that become free soon after a start, and for how long they are held at least: one of a
 /// client that disconnected, and one that was lost.
@@ -17,17 +18,22 @@ const SOON_FREE: [(&str, Duration); 2] = [
 
 #[test]
 fn a_log_alone_opens() {
-    opens_whole("log");
+    for release in Release::all() {
+        opens_whole(release, "log");
+    }
 }
 
 #[test]
 fn a_snapshot_and_the_log_behind_it_open() {
-    opens_whole("snapshot");
+    for release in Release::all() {
+        opens_whole(release, "snapshot");
+    }
 }
 
 #[test]
 fn the_state_goes_on_from_a_snapshot_of_today() {
-    let (store, address) = (Store::open("snapshot"), own_address());
+    let last = Release::all().pop().expect("there is a release");
+    let (store, address) = (Store::of(last, "snapshot"), own_address());
     let server = Server::alone(&store, address).ready();
     let old = store.snapshots();
     server.fill_log(|| store.snapshots() != old);
@@ -41,7 +47,13 @@ fn the_state_goes_on_from_a_snapshot_of_today() {
 
 #[test]
 fn three_members_open() {
-    let (_addresses, store) = Store::open_three();
+    for release in Release::all() {
+        three_open_whole(release);
+    }
+}
+
+fn three_open_whole(release: Release) {
+    let (_addresses, store) = Store::three_of(release);
     let start = || [1, 2, 3].map(|member| Server::member(&store, member));
     let servers = start().map(Server::ready);
     for server in &servers {
@@ -63,8 +75,8 @@ fn three_members_open() {
     }
 }
 
-fn opens_whole(name: &str) {
-    let (store, address) = (Store::open(name), own_address());
+fn opens_whole(release: Release, name: &str) {
+    let (store, address) = (Store::of(release, name), own_address());
     let server = Server::alone(&store, address).ready();
     look(&store, &server);
     clients::retry(&store, &server);
@@ -101,8 +113,13 @@ fn locks(server: &Server) -> Value {
     locks
 }
 
-/// Removes the locks from a list that may be free by now.
+/// Removes the locks that may be free by now from a list, and from the configuration their count.
 fn forget(looked: &mut Value, may_be_free: impl Fn(Duration) -> bool) {
+    if let Some(count) = looked.pointer_mut("/zones/0/used/locks")
+        && SOON_FREE.iter().any(|(_, least)| may_be_free(*least))
+    {
+        *count = Value::Null;
+    }
     let place = if looked.is_array() { "" } else { "/locks" };
     let Some(Value::Array(locks)) = looked.pointer_mut(place) else {
         return;

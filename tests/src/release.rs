@@ -1,6 +1,6 @@
 //! The released versions of the program, which `tests/released/build` makes from the git history.
 
-use crate::binary::tenure;
+use crate::binary::{tenure, tests};
 use crate::skip::can_run;
 use std::path::PathBuf;
 
@@ -56,6 +56,21 @@ impl Release {
     /// The highest level of the lock machine that the release knows.
     pub const fn level(self) -> u8 {
         self.level
+    }
+
+    /// The path of a file that the release wrote, in `tests/released/data`.
+    pub fn file(self, name: &str) -> PathBuf {
+        tests().join("released/data").join(self.commit).join(name)
+    }
+
+    /// The text of such a file.
+    ///
+    /// # Panics
+    ///
+    /// The file can't be read.
+    pub fn text(self, name: &str) -> String {
+        let file = self.file(name);
+        std::fs::read_to_string(&file).unwrap_or_else(|error| panic!("{file:?}: {error}"))
     }
 
     /// The path of its `tenure`: in the folder `TENURE_RELEASED`, or else in `released` of cargo's
