@@ -12,7 +12,6 @@ mod workshop;
 pub use table::{Verdict, read_table, write_table};
 
 use crate::report::commit;
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -21,18 +20,14 @@ use workshop::Workshop;
 
 /// The most CPU seconds of one hunt. CPU time does not depend on the load of the machine.
 const SECONDS: u64 = 120;
-/// The number of mutants that a commit hunts besides the first one.
-const ON_TURN: usize = 2;
-/// A commit hunts only mutants that were found within so many CPU seconds. The time of a hunt is
-/// random, so a slower one would sometimes survive.
-const QUICK_SECONDS: f64 = 0.3;
 
 #[derive(Debug, Default)]
 struct Options {
     only: Option<String>,
-    rotation: Option<u64>,
     seconds: Option<u64>,
     again: bool,
+    /// For mutants that are found so soon that optimizing them would take longer than the hunt.
+    unoptimized: bool,
     table: bool,
 }
 
@@ -62,12 +57,7 @@ fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Options, String>
                 let digits = text.strip_suffix('s').unwrap_or(&text);
                 options.seconds = Some(digits.parse().map_err(|_| format!("{text} is no time"))?);
             }
-            "--rotation" => {
-                let text = value()?;
-                let digits = text.strip_prefix("0x").unwrap_or(&text);
-                let turn = u64::from_str_radix(digits, 16);
-                options.rotation = Some(turn.map_err(|_| format!("{text} is no commit"))?);
-            }
+            "--unoptimized" => options.unoptimized = true,
             "--again" => options.again = true,
             "--table" => options.table = true,
             other => return Err(format!("mutants does not know {other}")),
@@ -108,8 +98,7 @@ pub fn table_path() -> PathBuf {
 }
 
 fn hunt_all(options: &Options) -> Result<usize, String> {
-    // The mutants of a commit are found so soon that optimizing them would take longer than the hunt.
-    let workshop = Workshop::new(options.rotation.is_none())?;
+    let workshop = Workshop::new(!options.unoptimized)?;
     let table = if options.table {
         table_path()
     } else {
@@ -159,21 +148,11 @@ fn hunt_all(options: &Options) -> Result<usize, String> {
 }
 
 /// The mutants that the options select.
-fn chosen(options: &Options, mut patches: Vec<(String, PathBuf)>) -> Result<Vec<Mutant>, String> {
-    if options.rotation.is_some() {
-        let mut quick = read_table(&table_path());
-        quick.retain(|it| it.cpu_s.parse().is_ok_and(|cpu: f64| cpu <= QUICK_SECONDS));
-        patches.retain(|(name, _)| quick.iter().any(|it| it.name == *name));
-    }
-    let turn = options.rotation.map(|turn| on_turn(patches.len(), turn));
-    let is_chosen = |(index, (name, _)): &(usize, (String, PathBuf))| {
-        let only = options.only.as_ref();
-        only.is_none_or(|only| name.contains(only.as_str()))
-            && turn.as_ref().is_none_or(|turn| turn.contains(index))
-    };
-    let chosen = patches.into_iter().enumerate().filter(is_chosen);
+fn chosen(options: &Options, patches: Vec<(String, PathBuf)>) -> Result<Vec<Mutant>, String> {
+    let only = options.only.as_deref().unwrap_or_default();
+    let chosen = patches.into_iter().filter(|(name, _)| name.contains(only));
     chosen
-        .map(|(_, (name, path))| Mutant::read(name, &path))
+        .map(|(name, path)| Mutant::read(name, &path))
         .collect()
 }
 
@@ -245,19 +224,6 @@ impl Mutant {
     }
 }
 
-/// The indices of the patches that a commit hunts: the first one, and two that change from commit
-/// to commit.
-fn on_turn(patches: usize, commit: u64) -> BTreeSet<usize> {
-    let others = patches.saturating_sub(1).max(1);
-    let first = (hash64(&commit.to_le_bytes()) % others as u64) as usize;
-    let turn = (0..ON_TURN).map(|nth| 1 + (first + nth * others / ON_TURN) % others);
-    let canary = std::iter::once(0);
-    canary
-        .chain(turn)
-        .filter(|index| *index < patches)
-        .collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -273,35 +239,5 @@ mod tests {
         assert_eq!(patch("why: no seed finds it\n", "there", "new"), meant);
         assert_ne!(patch("scenario: calm\n", "here", "new"), meant);
         assert_ne!(patch("", "here", "newer"), meant);
-    }
-
-    #[test]
-    fn a_commit_hunts_the_canary_and_other_quick_mutants() {
-        let (all, table) = (patches().unwrap(), read_table(&table_path()));
-        for commit in 0..20 {
-            let options = Options {
-                rotation: Some(commit),
-                ..Options::default()
-            };
-            let hunted = chosen(&options, all.clone()).unwrap();
-            assert_eq!(hunted[0].name, all[0].0);
-            for mutant in hunted {
-                let found = table.iter().find(|it| it.name == mutant.name).unwrap();
-                assert!(found.cpu_s.parse::<f64>().unwrap() <= QUICK_SECONDS);
-            }
-        }
-    }
-
-    #[test]
-    fn every_mutant_has_its_turn_and_the_canary_always() {
-        let mut seen = BTreeSet::new();
-        for commit in 0..1000 {
-            let turn = on_turn(73, commit);
-            assert_eq!(turn.len(), 1 + ON_TURN);
-            assert!(turn.contains(&0), "the canary must die each time");
-            seen.extend(turn);
-        }
-        assert_eq!(seen, (0..73).collect());
-        assert_eq!(on_turn(2, 5), BTreeSet::from([0, 1]));
     }
 }

@@ -6,19 +6,15 @@ use crate::load;
 use crate::seats::Servers;
 use std::sync::Arc;
 use std::thread;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 use tenure_tests::members::{Members, PATIENCE, State};
 
 const CLIENTS: u64 = 200;
 
-/// The seed from `TENURE_SEED`, or from the clock.
+/// The seed from `TENURE_SEED`, or else always the same one.
 pub(crate) fn seed() -> u64 {
-    let given = std::env::var("TENURE_SEED").ok();
-    let given = given.map(|text| text.parse().expect("TENURE_SEED is a number"));
-    given.unwrap_or_else(|| {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH);
-        u64::from(now.expect("it is after 1970").subsec_nanos())
-    })
+    let given = std::env::var("TENURE_SEED");
+    given.map_or(1, |text| text.parse().expect("TENURE_SEED is a number"))
 }
 
 #[test]

@@ -276,7 +276,7 @@ test("the longest names fit on a desk and on a phone", async () => {
   }
 });
 
-test("all of it works through nginx, set up as the manual says", { skip: !process.env.NGINX_PROGRAM && "there is no nginx" }, async (t) => {
+test("all of it works through nginx, set up as the manual says", { skip: !process.env.NGINX_PROGRAM && "TENURE_SKIP has nginx" }, async (t) => {
   const nginx = await startNginx(PORT + 5, PORT);
   t.after(nginx.stop);
   const headers = { authorization: `Bearer ${await server.tenure("user", "add", "proxied", "--allow", "admin")}` };

@@ -1,0 +1,118 @@
+# shellcheck shell=bash
+# What `run` and `long` share: the build, how steps are chosen and counted, and how a seed is run.
+set -uo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
+# The caller's settings must not choose other seeds or builds.
+unset RUSTFLAGS TENURE_SEED TENURE_SEEDS TENURE_RELEASES ONLY "${!PROPTEST_@}"
+CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-${HOME:-/tmp}/.cache/tenure/ci-target}")
+RUST_TEST_THREADS=$(nproc) # each long test runs a whole cluster
+export CARGO_TARGET_DIR RUST_TEST_THREADS
+export CARGO_TERM_COLOR=never
+export CARGO_INCREMENTAL=0 # everything is built once
+export PATH="$PATH:/usr/sbin:$CARGO_TARGET_DIR/tools/bin"
+built="$CARGO_TARGET_DIR/ci"
+logs="$CARGO_TARGET_DIR/logs/${0##*/}"
+totals="$logs/totals" # a file, since steps run side by side
+rm -rf "$logs" && mkdir -p "$logs" && : >"$totals" || exit
+
+# Chooses steps: those among the arguments, or without any all of the list.
+choose() { # list, name...
+  local all=$1 name
+  shift
+  for name; do
+    [[ " $all " == *" $name "* ]] && continue
+    echo "error: there is no step $name. The steps are: $all" >&2
+    exit 2
+  done
+  chosen=" ${*:-$all} "
+}
+
+is_chosen() { [[ $chosen == *" $1 "* ]]; }
+
+# Also chooses a step if one of those that need it is chosen.
+choose_for() { # step, name...
+  local name
+  for name in "${@:2}"; do
+    if is_chosen "$name"; then chosen+="$1 "; fi
+  done
+}
+
+# Prints how many tests passed, failed and were skipped. A step without tests of its own is one test.
+# A skipped test prints SKIPPED, and its harness counts it as passed.
+count() { # exit status, log
+  awk -v status="$1" '
+    /^test result: / {
+      has_tests = 1
+      for (at = 2; at <= NF; at++) {
+        if ($at ~ /^passed/) passed += $(at - 1)
+        if ($at ~ /^failed/) failed += $(at - 1)
+      }
+    }
+    /SKIPPED \([a-z0-9-]+\): / { skipped++ }
+    END {
+      if (!has_tests) passed = status == 0
+      if (!failed && (status != 0 || !passed)) failed = 1
+      print (passed > skipped ? passed - skipped : 0), failed + 0, skipped + 0
+    }' "$2"
+}
+
+# Runs a step if it is chosen, and fails if that fails.
+step() { # name, command...
+  local name=$1 log="$logs/$1.log" begin=$SECONDS status=0 passed failed skipped
+  is_chosen "$name" || return 0
+  if [[ ",${TENURE_SKIP:-}," == *",$name,"* ]]; then
+    echo "SKIPPED ($name): the whole step" >"$log"
+  else
+    "${@:2}" >"$log" 2>&1 </dev/null || status=$?
+  fi
+  read -r passed failed skipped < <(count "$status" "$log")
+  echo "$name ${passed:=0} ${failed:=1} ${skipped:=0}" >>"$totals"
+  printf '%-12s %4d s  %5d passed  %3d failed  %3d skipped\n' "$name" "$((SECONDS - begin))" "$passed" "$failed" "$skipped"
+  grep -aoE 'SKIPPED \([a-z0-9-]+\): .*' "$log"
+  [ "$failed" -gt 0 ] || return 0
+  echo "--- of $log"
+  grep -aE -A 3 '^test .* FAILED$|panicked at|^error' "$log" | head -n 60
+  grep -aE -A 12 '^ *not ok' "$log" | head -n 60 # what Node.js says
+  echo "--- its end"
+  tail -n 20 "$log"
+  echo "---"
+  return 1
+}
+
+# Prints the last line, and exits. A chosen step without a result has failed.
+finish() {
+  local name
+  wait
+  for name in $chosen; do
+    grep -q "^$name " "$totals" && continue
+    echo "$name did not run"
+    echo "$name 0 1 0" >>"$totals"
+  done
+  echo "$((SECONDS / 60)) min $((SECONDS % 60)) s; the logs are in $logs"
+  awk '{ passed += $2; failed += $3; skipped += $4 }
+    END { print passed + 0 " passed, " failed + 0 " failed, " skipped + 0 " skipped"; exit failed > 0 }' "$totals"
+  exit
+}
+
+# The README's command with the long tests, always built alike. That builds the program and the simulator, too.
+# `timeout` is for a test that hangs.
+cargo_test() { timeout --foreground 3600 cargo test --workspace --all-features --profile ci --locked "$@"; }
+
+build() { cargo_test -q --no-run; }
+
+# Runs a command while the processor has nothing else to do, so that it delays no test.
+when_idle() { nice -n 19 "$@"; }
+
+# Runs one line of .ci/seeds.
+run_seed() { # kind, seed or arguments
+  case $1 in
+  simulator) when_idle "$built/sim" "${@:2}" ;;
+  properties) PROPTEST_RNG_SEED=$2 cargo_test --lib --no-fail-fast -- --quiet ;;
+  client) TENURE_SEED=$2 TENURE_SEEDS=$3 cargo_test --test client_room ;;
+  cluster) TENURE_SEED=$2 cargo_test --test cluster -- drain:: grow:: kill:: operators:: plain:: roles:: ;;
+  *)
+    echo "error: .ci/seeds has no kind $1"
+    return 1
+    ;;
+  esac
+}
