@@ -123,7 +123,7 @@ fn a_data_directory_of_another_server_is_refused() {
     };
     write("shop");
     let mut server = Running::start(&["serve", "--config", text(&file), "--bootstrap"]);
-    while !data.join("data/token.key").exists() {
+    while !data.join("data/superblock").exists() {
         std::thread::yield_now();
         assert!(matches!(server.child.try_wait(), Ok(None)), "it runs");
     }
