@@ -58,7 +58,7 @@ pub(super) async fn run_with_supervisor(
     setsid().map_err(io::Error::from)?;
     log::begin_notices(run.quiet)?;
     let held = hold(wrapper, &mut supervisor).await;
-    supervisor.close().await;
+    supervisor.close().await?;
     held?;
     messages::flush();
     Ok(0)

@@ -6,7 +6,7 @@ use super::messages::{CommandResult, CommandStart, FromKeeper, ToKeeper};
 use super::process_tree::{Process, kill_descendants};
 use super::signals;
 use super::supervisor::SUPERVISE_ARG;
-use rustix::process::{Pid, Signal};
+use rustix::process::{Pid, Signal, WaitStatus};
 use rustix::stdio::dup2_stdin;
 use std::ffi::OsString;
 use std::fs::File;
@@ -25,7 +25,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct SupervisorHandle {
     pid: Pid,
     channel: Channel<FromKeeper, ToKeeper>,
-    exited: oneshot::Receiver<()>,
+    exited: oneshot::Receiver<WaitStatus>,
 }
 
 impl SupervisorHandle {
@@ -79,22 +79,30 @@ impl SupervisorHandle {
         CommandResult::Failed(None)
     }
 
-    /// Ends the supervisor and reaps it. Process 1 of a container may reap no orphans.
-    pub(super) async fn close(self) {
+    /// Ends the supervisor and reaps it. Process 1 of a container may reap no orphans. Fails if the
+    /// supervisor exited with an error, which it has printed.
+    pub(super) async fn close(self) -> io::Result<()> {
         self.channel.close();
-        clock::timeout(EXIT_TIMEOUT, self.exited).await;
+        match clock::timeout(EXIT_TIMEOUT, self.exited).await {
+            Some(Ok(status)) if status.exit_status().is_some_and(|code| code != 0) => {
+                Err(io::Error::other("the command can't be supervised"))
+            }
+            _ => Ok(()),
+        }
     }
 }
 
 /// Reaps all children. Continues the supervisor whenever it is suspended with the shell's job.
-async fn reap(mut children: Children, supervisor: Pid, has_exited: oneshot::Sender<()>) {
+async fn reap(mut children: Children, supervisor: Pid, has_exited: oneshot::Sender<WaitStatus>) {
     let mut has_exited = Some(has_exited);
     while let Some((pid, event)) = children.next().await {
         match event {
             ChildEvent::Stopped(_) if pid == supervisor => {
                 signals::send(pid, Signal::CONT);
             }
-            ChildEvent::Ended(_) if pid == supervisor => drop(has_exited.take()),
+            ChildEvent::Ended(status) if pid == supervisor => {
+                has_exited.take().map(|sender| sender.send(status)); // unless the keeper ends
+            }
             _ => {}
         }
     }

@@ -58,6 +58,8 @@ impl RunResult {
             (None | Some(NotStarted | Postponed), _) if got_sigint => Ok(exit_by_sigint()),
             (_, Some(code)) | (Some(ExecFailed(code) | Exited(code)), None) => Ok(code),
             (Some(NotStarted | Postponed), None) => Ok(Code::NotAcquired as u8),
+            // A signal to the whole group has ended a supervisor that was just starting.
+            (None, None) if self.stop_signal.is_some() => Ok(Code::NotAcquired as u8),
             (Some(Interrupted), None) => Ok(exit_by_sigint()),
             (None, None) => Err(Exit::system(
                 "the process that supervises the command was killed, and the command with it",
@@ -70,7 +72,7 @@ impl RunResult {
     pub(super) fn may_repeat(&self) -> bool {
         let is_passing = |code| code == 0 || code == Code::Lost as u8;
         self.keeper_code.is_none_or(is_passing)
-            && !matches!(self.outcome, None | Some(Outcome::ExecFailed(_)))
+            && !matches!(self.outcome, Some(Outcome::ExecFailed(_)))
     }
 
     /// The first stop signal that the wrapper received.
@@ -209,6 +211,12 @@ impl<'a> Wrapper<'a> {
 }
 
 fn exit_code_of_keeper(status: WaitStatus) -> u8 {
+    if status
+        .terminating_signal()
+        .is_some_and(signals::is_stop_signal)
+    {
+        return Code::NotAcquired as u8; // it handles these signals before it asks for the lock
+    }
     let code = status.exit_status().and_then(|code| code.try_into().ok());
     code.unwrap_or_else(|| {
         eprintln!("tenure: the process that renews the lock was killed");

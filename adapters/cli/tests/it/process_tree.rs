@@ -142,6 +142,19 @@ fn a_filter_for_the_output_gets_all_of_it() {
     }
 }
 
+#[test]
+fn a_worker_goes_on_after_its_supervisor_was_killed() {
+    let service = Service::start();
+    let mut command = service.command(&words("work jobs -- sh -c"));
+    let mut worker = Running::run(command.arg("echo attempt $ITEM_ATTEMPT; exec sleep 600"));
+    service.line("push jobs");
+    worker.line_with("attempt 1");
+    let supervisor = helper_of(worker.child.id(), "tenure-supervisor");
+    signal("-KILL", supervisor.expect("it runs"));
+    worker.line_with("attempt 2");
+    assert!(worker.stop());
+}
+
 /// SIGTERM ends the shell at once, while the program under it cleans up.
 #[test]
 fn a_program_under_a_shell_gets_one_sigterm_and_the_stop_timeout() {
