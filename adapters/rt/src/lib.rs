@@ -18,6 +18,8 @@ pub mod descriptors;
 pub mod duplex;
 pub mod http;
 pub mod net;
+#[cfg(not(madsim))]
+mod resolver;
 pub mod signal;
 mod start;
 pub mod tls;

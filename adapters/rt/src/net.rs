@@ -19,6 +19,10 @@ use tokio::net::{TcpListener, TcpStream};
 /// empties the socket, and the runtime need not check it again.
 const READ_BYTES: usize = 32 << 10;
 
+/// How long a dialer waits for a name look-up. By default the system waits 5 s for each name server
+/// that is down, and has up to three. A slower look-up serves the next attempt.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(12);
+
 /// The pause after a connection could not be accepted.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(20);
 
@@ -144,9 +148,22 @@ pub async fn resolve_all(name: &str) -> io::Result<Vec<SocketAddr>> {
     }
     let address = Address::meant(name);
     let address = address.map_err(|why| io::Error::new(io::ErrorKind::InvalidInput, why))?;
-    Ok(tokio::net::lookup_host(address.to_string())
-        .await?
-        .collect())
+    look_up(&address).await
+}
+
+#[cfg(not(madsim))]
+async fn look_up(address: &Address) -> io::Result<Vec<SocketAddr>> {
+    let mut found = crate::resolver::look_up(address.host().trim_matches(['[', ']'])).await?;
+    for one in &mut found {
+        one.set_port(address.port());
+    }
+    Ok(found)
+}
+
+#[cfg(madsim)]
+async fn look_up(address: &Address) -> io::Result<Vec<SocketAddr>> {
+    let found = tokio::net::lookup_host(address.to_string()).await?;
+    Ok(found.collect())
 }
 
 /// Whether only this machine can reach `address`. In the simulator that is every address: its
@@ -237,15 +254,17 @@ impl Dialer {
     }
 
     /// Connects to the first address of `name` (`host:port`) that answers. Each address gets an
-    /// equal part of `patience`, so a silent one does not block the others.
+    /// equal part of `patience`, so a silent one does not block the others. The name look-up has
+    /// its own time.
     ///
     /// # Errors
     ///
     /// The host cannot be resolved in time, or none of its addresses answers. The error is that of
     /// the last address.
     pub async fn dial(&self, name: &str, patience: Duration) -> io::Result<Stream> {
-        let found = clock::timeout(patience, resolve_all(name));
-        let found = found.await.ok_or(io::ErrorKind::TimedOut)??;
+        let found = clock::timeout(LOOKUP_TIMEOUT, resolve_all(name)).await;
+        let timed_out = || io::Error::new(io::ErrorKind::TimedOut, "no name server answers");
+        let found = found.ok_or_else(timed_out)??;
         self.dial_any(&found, patience).await
     }
 

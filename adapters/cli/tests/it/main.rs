@@ -7,6 +7,7 @@ mod http;
 mod job;
 mod limits;
 mod locked;
+mod name_lookup;
 mod operators;
 mod process_tree;
 mod receiver;
