@@ -91,8 +91,13 @@ spec:
   serviceName: members
   # The number of members in the files above. Scaling adds and removes no member.
   replicas: 3
-  # No server becomes ready alone. Updates still replace one pod at a time.
+  # No server becomes ready alone.
   podManagementPolicy: Parallel
+  # A rolling update ignores the disruption budget, and with Parallel also a pod that is down already.
+  # So a change replaces no pod by itself: run `kubernetes-rollout`.
+  updateStrategy:
+    type: OnDelete
+    rollingUpdate: null
   minReadySeconds: 5
   selector:
     matchLabels:
@@ -123,6 +128,7 @@ spec:
       containers:
         - name: tenure
           image: tenure
+          command: ["tenure"]
           args: ["serve", "--config", "/etc/tenure/config/$(POD).toml"]
           env:
             - name: POD
@@ -163,7 +169,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: tenure
+            name: tenure # after a restore: restored
         - name: key
           secret:
             secretName: token-key

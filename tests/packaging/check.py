@@ -14,7 +14,7 @@ from pathlib import Path
 import kubernetes_validate
 import yaml
 
-from containers import Container, Image, Kubernetes, Network, folder, run, until
+from containers import PATIENCE_S, Container, Image, Kubernetes, Network, folder, run, until
 
 MANUAL = Path("docs/INSTALLING.md").read_text()
 PODS = ["tenure-0", "tenure-1", "tenure-2"]
@@ -97,8 +97,23 @@ install -D "$0.out" "$CARGO_TARGET_DIR/$2/release/tenure"
 
 
 def test_the_manifests_fit_the_schemas_of_kubernetes():
-    for each in manifests():
+    for each in manifests() + in_results("target/dist/kubernetes-restored.yaml"):
         kubernetes_validate.validate(each, kubernetes_validate.latest_version(), strict=True)
+
+
+def test_kubernetes_replaces_no_pod_beyond_the_disruption_budget():
+    objects = {each["kind"]: each["spec"] for each in manifests() if "spec" in each}
+    assert objects["StatefulSet"]["updateStrategy"]["type"] == "OnDelete"
+    assert objects["PodDisruptionBudget"]["maxUnavailable"] == 1
+    assert objects["PodDisruptionBudget"]["selector"] == objects["StatefulSet"]["selector"]
+
+
+def test_the_rollout_evicts_an_unready_pod_first_and_then_one_at_a_time():
+    tools = folder()
+    (tools / "kubectl").symlink_to(Path("tests/packaging/kubectl").resolve())
+    (tools / "tenure-1").write_text("0 2")
+    run(results() / "kubernetes-rollout", env=dict(os.environ, PATH=f"{tools}:{os.environ['PATH']}"), timeout=PATIENCE_S)
+    assert (tools / "evicted").read_text().split() == ["tenure-1", "tenure-2", "tenure-0"]
 
 
 def test_container_ends_cleanly_as_pid_1_and_keeps_its_locks():
@@ -118,8 +133,7 @@ def test_container_ends_cleanly_as_pid_1_and_keeps_its_locks():
         assert server.stop(signal.SIGTERM) == 0, server.log()
 
 
-@functools.cache
-def cluster():
+def new_cluster():
     """The manifests' cluster. Its pods start one by one, each before its name resolves."""
     key = folder() / "token.key"
     run(os.environ["TENURE"], "token-key", key)
@@ -136,6 +150,9 @@ def cluster():
         made.publish()
     settle(made)
     return made
+
+
+cluster = functools.cache(new_cluster)
 
 
 def settle(pods):
@@ -161,7 +178,7 @@ def restart(pods, names, how):
     settle(pods)
 
 
-def test_pods_keep_their_locks_through_a_rolling_update():
+def test_pods_keep_their_locks_through_a_rollout():
     pods = cluster()
     token = pods.pods[PODS[0]].ask(f"tenure acquire kept --ttl 10m {ROOT}")
     for name in reversed(PODS):
@@ -195,37 +212,129 @@ def replacement(pods, name):
     return re.sub(r"^(cluster|id) = .*\n", "", before, flags=re.MULTILINE) + in_manual(r"```toml\n([^`]*)```")
 
 
-def lacking(name):
-    """What this machine lacks for a test, if anything."""
-    if not all(map(shutil.which, ("dpkg-deb", "readelf", "strip"))):
-        return "dpkg and binutils"
-    if name.startswith(("test_container", "test_pod")) and not os.environ["NAMESPACES"]:
-        return "root, iproute2, procps, and a kernel that allows namespaces and bridges"
-    return None
+def manual_steps(heading):
+    """The commands of each block in a section of the manual."""
+    section = MANUAL.split(f"### {heading}\n")[1].split("\n#")[0]
+    blocks = re.findall(r"```console\n(.*?)```", section, re.DOTALL)
+    return [[line.strip() for line in re.split(r"^ *\$ ", block, flags=re.MULTILINE)[1:]] for block in blocks]
+
+
+def with_kubectl(pods, line):
+    """A shell for a line of the manual, in which `kubectl -n tenure exec` reaches the pods."""
+    cases = "".join(f"{name}) inside=({shlex.join(pod.inside())}) ;; " for name, pod in pods.pods.items())
+    kubectl = f"""kubectl() {{
+      [ "$1 $2 $3" = "-n tenure exec" ] || return 2
+      until [ "$2" = -- ]; do shift; done
+      case $1 in {cases} esac
+      "${{inside[@]}}" "${{@:3}}"
+    }}"""
+    return ["bash", "-ec", f'{kubectl}\ntenure() {{ {shlex.quote(os.path.abspath(os.environ["TENURE"]))} "$@"; }}\n{line}']
+
+
+def replace_all(pods):
+    """Does what `kubectl delete pod` does with all pods."""
+    for pod in pods.pods.values():
+        pod.stop(signal.SIGTERM)
+    for name in PODS:
+        pods.start(name)
+    pods.publish()
+
+
+def test_pods_are_backed_up_and_recovered_from_one_volume_as_the_manual_says():
+    pods, here = new_cluster(), folder()
+
+    def follow(*lines):
+        for line in lines:
+            run(*with_kubectl(pods, line), cwd=here)
+
+    key = pods.pods[PODS[0]].ask(in_manual(r"exec tenure-0 -- (tenure user add .*)$"))
+    client = in_manual(r"`(TENURE_ENDPOINTS=\S+)`") + f" TENURE_API_KEY={key} tenure"
+    [back_up] = manual_steps("Back up")
+    follow(*back_up)
+    token = pods.pods[PODS[1]].ask(f"tenure acquire deploy/prod --ttl 10m {ROOT.replace('-0', '-1')}")
+
+    [patch, _], save, [*upload, restore, clean], [apply, _, add] = manual_steps("Restore, or recover from one volume")
+    pods.patch(*in_results(patch))
+    for lost in (PODS[0], PODS[2]):
+        del pods.claims[lost]
+    replace_all(pods)
+    until("the pods run", lambda: all(pod.runs("sleep") for pod in pods.pods.values()))
+    follow(*save, "mv survivor.backup tenure.backup", *upload)
+    with subprocess.Popen(with_kubectl(pods, restore), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, start_new_session=True) as server:
+        has_restored = any("new cluster, " in line for line in server.stdout)
+        os.killpg(server.pid, signal.SIGINT)
+        server.stdout.read()
+    assert has_restored
+    follow(clean)
+
+    restored = in_results(apply)
+    [config] = [each for each in restored[-1]["spec"]["template"]["spec"]["volumes"] if "configMap" in each]
+    config["configMap"]["name"] = in_manual(r"under `configMap:` to `(\w+)`")
+    pods.apply(restored)
+    replace_all(pods)
+    pods.await_probe(PODS[0], "readinessProbe")
+    pods.publish()
+    for name in PODS[1:]:
+        assert pods.pods.pop(name).wait() != 0, "it is no member yet"
+    follow(add)
+    for name in PODS[1:]:  # as the kubelet restarts them
+        pods.start(name)
+    pods.publish()
+    settle(pods)
+    members = f"tenure member ls -o json {ROOT}"
+    until("all three vote", lambda: has_three_voters(pods.pods[PODS[0]].ask(members)))
+    assert pods.pods.pop(PODS[0]).stop(signal.SIGTERM) == 0
+    pods.publish()
+    pods.pods[PODS[2]].ask(f"{client} release deploy/prod --token {token}")
+
+
+def has_three_voters(printed):
+    return printed.count('"role":"voter"') == 3 and '"next":{' not in printed
+
+
+def in_results(line):
+    """The objects in the files of `target/dist` that a command names."""
+    files = re.findall(r"target/dist/(\S+)", line)
+    return [each for file in files for each in yaml.safe_load_all((results() / file).read_text())]
+
+
+def needs(name):
+    """The words of TENURE_SKIP for what a test needs, each with what that means and whether it is there."""
+    yield "dpkg", "dpkg and binutils", all(map(shutil.which, ("dpkg-deb", "readelf", "strip")))
+    if name.startswith(("test_container", "test_pod")):
+        what = "root, iproute2, procps, and a kernel that allows namespaces and bridges"
+        yield "namespaces", what, bool(os.environ["NAMESPACES"])
+
+
+def run_unless_skipped(name, test):
+    skipped = os.environ.get("TENURE_SKIP", "").split(",")
+    for word, _, _ in needs(name):
+        if word in skipped:
+            print(f"SKIPPED ({word}): {name[5:]}")
+            return
+    for word, what, is_there in needs(name):
+        assert is_there, f"this test needs {what}; provide that or set TENURE_SKIP={word}"
+    test()
 
 
 def main():
     if os.environ["NAMESPACES"]:  # a disk that other programs keep busy would delay the servers
         run("mount", "-t", "tmpfs", "-o", "mode=700", "none", os.environ["SCRATCH"])
-    counts = {"ok": 0, "FAILED": 0, "ignored": 0}
+    counts = {"ok": 0, "FAILED": 0}
     for name, test in list(globals().items()):
         if not name.startswith("test_") or not all(part in name for part in sys.argv[1:]):
             continue
         outcome = "ok"
-        if needed := lacking(name):
-            outcome = f"ignored, it needs {needed}"
-        else:
-            try:
-                test()
-            except Exception:
-                traceback.print_exc()
-                outcome = "FAILED"
-        counts[outcome.split(",")[0]] += 1
+        try:
+            run_unless_skipped(name, test)
+        except Exception:
+            traceback.print_exc()
+            outcome = "FAILED"
+        counts[outcome] += 1
         print(f"test {name[5:]} ... {outcome}", flush=True)
-    ignored = f"; {counts['ignored']} ignored" if counts["ignored"] else ""
-    verdict = "FAILED" if counts["FAILED"] else "ok"
-    print(f"test result: {verdict}. {counts['ok']} passed; {counts['FAILED']} failed{ignored}")
-    return counts["FAILED"]
+    verdict = "FAILED" if counts["FAILED"] or not counts["ok"] else "ok"
+    print(f"test result: {verdict}. {counts['ok']} passed; {counts['FAILED']} failed")
+    return verdict != "ok"
 
 
 sys.exit(main())

@@ -78,7 +78,7 @@ class Image:
                 assert word in ("", "#", "ARG", "EXPOSE", "CMD"), f"unknown instruction {word}"
 
     def _base(self):
-        for name in ("usr", "etc", "proc", "var/lib"):
+        for name in ("usr", "etc", "dev", "proc", "var/lib"):
             (self.root / name).mkdir(parents=True)
         for name in ("bin", "sbin", "lib", "lib64"):
             (self.root / name).symlink_to(f"usr/{name}")
@@ -109,20 +109,20 @@ class Network:
 class Container:
     """The image's program as PID 1, with a read-only root and no capabilities."""
 
-    def __init__(self, image, place, args, mounts, user):
-        """`mounts` has rows of source, target and "ro" or "rw"."""
+    def __init__(self, image, place, args, mounts, user, command=None):
+        """`mounts` has rows of source, target and "ro" or "rw". `command` replaces the image's entry point."""
         self.address, self._namespace = place
         self._log = folder() / "log"
         uid, gid, *groups = user.split(":")
         self._as_user = ["setpriv", f"--reuid={uid}", f"--regid={gid}", f"--groups={','.join([gid, *groups])}"]
         self._as_user += ["--bounding-set=-all", "--no-new-privs", "env", "-i", f"PATH={PATH}"]
         steps = [["mount", "--rbind", image.root, image.root], ["mount", "-t", "proc", "proc", image.root / "proc"]]
-        for source, target, mode in mounts:
+        for source, target, mode in [(Path("/dev/null"), "/dev/null", "rw"), *mounts]:
             point = image.root / target[1:]
             point.mkdir(parents=True, exist_ok=True) if source.is_dir() else point.touch()
             steps.append(["mount", "--bind", "-o", mode, source, point])
         steps.append(["mount", "-o", "remount,bind,ro", image.root])
-        steps.append(["exec", "chroot", image.root, *self._as_user, *image.entrypoint, *args])
+        steps.append(["exec", "chroot", image.root, *self._as_user, *(command or image.entrypoint), *args])
         script = " && ".join(shlex.join(map(str, step)) for step in steps)
         words = ["nsenter", f"--net={self._namespace}", "unshare", "--mount", "--pid", "--fork", "sh", "-c", script]
         with self._log.open("w") as log:
@@ -139,10 +139,17 @@ class Container:
         assert self._process.poll() is None, self.log()
         return status(url)
 
+    def inside(self):
+        """The arguments that run a command in the container, like `kubectl exec`."""
+        return ["nsenter", "--target", str(self.pid()), "--mount", "--net", "--root", "--wd", *self._as_user]
+
     def execute(self, line):
-        """Runs a command in the container, like `kubectl exec`."""
-        inside = ["nsenter", "--target", self.pid(), "--mount", "--net", "--root", "--wd"]
-        return run(*inside, *self._as_user, "sh", "-c", line).strip()
+        return run(*self.inside(), "sh", "-c", line).strip()
+
+    def runs(self, program):
+        """Whether process 1 has started this program."""
+        found = subprocess.run(["pgrep", "-P", str(self._process.pid)], capture_output=True, text=True).stdout.strip()
+        return bool(found) and subprocess.run(["pgrep", "-P", found, "-x", program], capture_output=True).returncode == 0
 
     def ask(self, line):
         """Runs a line that ends with a command of `tenure`, which may have to wait for an election."""
@@ -161,19 +168,30 @@ class Kubernetes:
 
     def __init__(self, image, network, manifests, secrets):
         self._image, self._network, self._secrets = image, network, secrets
-        self.objects = {(each["kind"], each["metadata"]["name"]): each for each in manifests}
-        [self.set] = [each for each in manifests if each["kind"] == "StatefulSet"]
-        self._pod = self.set["spec"]["template"]["spec"]
-        [self._container] = self._pod["containers"]
+        self.objects = {}
+        self.apply(manifests)
         self.pods, self.claims, self._ready = {}, {}, set()
         self._hosts = folder() / "hosts"
         self._hosts.touch()
+
+    def apply(self, manifests):
+        """Takes these objects for the pods that start from now on."""
+        self.objects |= {(each["kind"], each["metadata"]["name"]): each for each in manifests}
+        [self.set] = [each for each in manifests if each["kind"] == "StatefulSet"]
+        self._pod = self.set["spec"]["template"]["spec"]
+        [self._container] = self._pod["containers"]
+
+    def patch(self, patch):
+        """Applies a strategic merge patch that sets or removes fields of the container."""
+        [fields] = patch["spec"]["template"]["spec"]["containers"]
+        assert fields.keys() <= self._container.keys(), "applying the manifests again would not undo it"
+        self._container = {name: value for name, value in (self._container | fields).items() if value is not None}
 
     def start(self, name):
         """Starts a pod at a new address. Its name does not resolve to that before `publish`."""
         self._ready.discard(name)
         fields = {"metadata.name": name}
-        args = self._container["args"]
+        args = self._container.get("args", [])
         for variable in self._container["env"]:
             value = fields[variable["valueFrom"]["fieldRef"]["fieldPath"]]
             args = [arg.replace(f"$({variable['name']})", value) for arg in args]
@@ -182,7 +200,8 @@ class Kubernetes:
             mode = "ro" if mount.get("readOnly") else "rw"
             mounts.append((self._volume(name, mount["name"]), mount["mountPath"], mode))
         user = "{runAsUser}:{runAsGroup}:{fsGroup}".format(**self._pod["securityContext"])
-        self.pods[name] = Container(self._image, self._network.attach(), args, mounts, user)
+        command = self._container["command"]
+        self.pods[name] = Container(self._image, self._network.attach(), args, mounts, user, command)
         return self.pods[name]
 
     def _volume(self, pod, name):

@@ -1,0 +1,41 @@
+# The files of a cluster that was restored from a backup on `tenure-0`: see docs/INSTALLING.md.
+# It has no list of members, since the other two servers join the first.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: restored
+  namespace: tenure
+data:
+  tenure-0.toml: |
+    data = "/var/lib/tenure/data"
+    token_key = "/etc/tenure/key/token.key"
+    bind = "0.0.0.0"
+    names = ["tenure.tenure.svc", "tenure.tenure"]
+    [listen]
+    http = "tenure-0.members.tenure.svc:7600"
+    client = "tenure-0.members.tenure.svc:7601"
+    peer = "tenure-0.members.tenure.svc:7602"
+  tenure-1.toml: |
+    data = "/var/lib/tenure/data"
+    token_key = "/etc/tenure/key/token.key"
+    bind = "0.0.0.0"
+    names = ["tenure.tenure.svc", "tenure.tenure"]
+    [listen]
+    http = "tenure-1.members.tenure.svc:7600"
+    client = "tenure-1.members.tenure.svc:7601"
+    peer = "tenure-1.members.tenure.svc:7602"
+    [join]
+    addresses = ["tenure.tenure.svc:7600"]
+    id = 2
+  tenure-2.toml: |
+    data = "/var/lib/tenure/data"
+    token_key = "/etc/tenure/key/token.key"
+    bind = "0.0.0.0"
+    names = ["tenure.tenure.svc", "tenure.tenure"]
+    [listen]
+    http = "tenure-2.members.tenure.svc:7600"
+    client = "tenure-2.members.tenure.svc:7601"
+    peer = "tenure-2.members.tenure.svc:7602"
+    [join]
+    addresses = ["tenure.tenure.svc:7600"]
+    id = 3
