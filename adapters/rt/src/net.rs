@@ -69,6 +69,10 @@ impl Incoming {
         let Some(tls) = self.tls else {
             return Ok(Stream::plain(self.inner));
         };
+        if tls.admits_without_tls(&self.inner).await? {
+            let anonymous = PeerIdentity::always(User::Anonymous);
+            return Ok(Stream::new(PlainOrTls::Plain(self.inner), anonymous));
+        }
         let handshake = Box::pin(TlsStream::accept(self.inner, &tls));
         handshake.await.map(Stream::tls)
     }

@@ -6,13 +6,16 @@
 
 mod authority;
 mod caller;
+mod client_authorities;
 mod enrolled;
 mod given;
 mod outside;
+mod pem;
 mod session;
 mod trust;
 #[cfg(not(madsim))]
 mod turns;
+mod x509;
 
 pub use authority::{Authorities, AuthorityId, IssueError};
 pub use caller::{PeerIdentity, User};
@@ -33,6 +36,7 @@ use rustls::{ClientConfig, ConfigBuilder, ServerConfig, SignatureScheme, version
 use std::fmt::{self, Debug, Formatter};
 use std::io;
 use std::sync::{Arc, LazyLock};
+use tokio::net::TcpStream;
 use trust::{Believed, CertificateRole, Clients, ServerVerifier};
 
 /// The cryptographic algorithms.
@@ -128,6 +132,7 @@ pub struct TlsAcceptor {
     config: Arc<ServerConfig>,
     checker: CertificateChecker,
     port: Port,
+    allows_plain_http: bool,
 }
 
 impl TlsAcceptor {
@@ -160,7 +165,23 @@ impl TlsAcceptor {
                 given: given.clone(),
             },
             port,
+            allows_plain_http: false,
         }
+    }
+
+    /// Whether programs on this machine, such as a proxy, may use the HTTP port without TLS. They
+    /// are anonymous, and need an API key like all others.
+    #[must_use]
+    pub fn with_plain_http(mut self, is_allowed: bool) -> Self {
+        self.allows_plain_http = is_allowed && self.port == Port::Http;
+        self
+    }
+
+    /// Whether this client begins without TLS, and may do so.
+    pub(crate) async fn admits_without_tls(&self, socket: &TcpStream) -> io::Result<bool> {
+        Ok(self.allows_plain_http
+            && socket.peer_addr()?.ip().is_loopback()
+            && !session::begins_with_tls(socket).await?)
     }
 
     /// Restricts a connection to a single answer over HTTP/1.1.

@@ -7,10 +7,12 @@ use prometheus::{IntGauge, Registry};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 use std::time::Duration;
 use tenure_host::metrics::{VALID, as_gauge, shown_fresh};
-use tenure_rt::clock;
+use tenure_rt::sync::watch;
 use tenure_rt::tls::{Given, GivenError};
+use tenure_rt::{clock, select};
 
 /// How often an expiring certificate is reported.
 const WARN_EVERY: Duration = Duration::from_hours(24);
@@ -19,6 +21,15 @@ const CERTIFICATE: &str = "tls.crt";
 const KEY: &str = "tls.key";
 const AUTHORITIES: &str = "client-ca.crt";
 const REVOKED: &str = "crl.pem";
+
+/// Announces each request to read the files at once.
+static RELOADS: LazyLock<watch::Sender<()>> = LazyLock::new(watch::Sender::default);
+
+/// Makes each server of this process read its folder of certificates at once, and log the result.
+/// It does not wait for that. A server without such a folder does nothing.
+pub fn reload_certificates() {
+    RELOADS.send_replace(());
+}
 
 /// Why the files cannot be used at the first start. Later the server continues with the previous
 /// files.
@@ -37,6 +48,7 @@ pub(crate) struct CertificateFolder {
     path: PathBuf,
     /// How often the files are compared with those in use.
     look_every: Duration,
+    reloads: watch::Receiver<()>,
     given: Given,
     /// The content of each pair of files, by the name of the first one.
     used: BTreeMap<&'static str, [Vec<u8>; 2]>,
@@ -56,6 +68,7 @@ impl CertificateFolder {
         let mut folder = Self {
             path: path.to_owned(),
             look_every,
+            reloads: RELOADS.subscribe(),
             given: given.clone(),
             used: BTreeMap::new(),
             complaint: String::new(),
@@ -63,7 +76,15 @@ impl CertificateFolder {
         };
         std::fs::read_dir(path).map_err(|error| folder.unread("", error))?;
         folder.look()?;
+        if folder.used.is_empty() {
+            tracing::warn!(folder = %path.display(), "the folder `tls` has none of tls.crt, tls.key, client-ca.crt and crl.pem");
+        }
         Ok(folder)
+    }
+
+    /// Logs that the files have no effect, because the server uses no TLS.
+    pub(crate) fn warn_unused(&self) {
+        tracing::warn!(folder = %self.path.display(), "the folder `tls` is not used: a server on loopback uses TLS only with `require_keys = true`");
     }
 
     /// Uses files that have changed. Each pair is handled separately, so that a wrong certificate
@@ -117,14 +138,20 @@ impl CertificateFolder {
         GivenFileError::Wrong(self.path.clone(), files.join(" and "), error)
     }
 
-    /// Checks the files at intervals, until the server stops.
+    /// Checks the files at intervals and on request, until the server stops.
     pub(crate) async fn follow(mut self) {
         loop {
             self.warn();
-            clock::sleep(self.look_every).await;
+            let is_requested = select! { biased;
+                Ok(()) = self.reloads.changed() => true,
+                () = clock::sleep(self.look_every) => false,
+            };
             let error = self.look().err();
             let complaint = error.map_or_else(String::new, |error| error.to_string());
-            if !complaint.is_empty() && complaint != self.complaint {
+            if complaint.is_empty() && is_requested {
+                tracing::info!(folder = %self.path.display(), "the certificates were read again");
+            }
+            if !complaint.is_empty() && (is_requested || complaint != self.complaint) {
                 let until = self.served_until();
                 tracing::error!("{complaint}; the previous certificates stay in use{until}");
             }
@@ -266,6 +293,28 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
             }
         })
         .expect("there is a runtime");
+    }
+
+    #[test]
+    fn a_request_to_reload_does_not_wait_for_the_interval() {
+        let folder = tempfile::tempdir().expect("there is room");
+        let given = Given::default();
+        let read = CertificateFolder::open(folder.path(), &given, Duration::from_hours(24));
+        let read = read.expect("it is empty");
+        let [certificate, key] = pair(2100);
+        std::fs::write(folder.path().join("tls.crt"), certificate).expect("there is room");
+        std::fs::write(folder.path().join("tls.key"), key).expect("there is room");
+        let served = block_on(async {
+            drop(spawn(read.follow()));
+            super::reload_certificates();
+            let served = async {
+                while given.ends().is_none() {
+                    tenure_rt::yield_now().await;
+                }
+            };
+            tenure_rt::clock::timeout(Duration::from_secs(20), served).await
+        });
+        assert_eq!(served.expect("there is a runtime"), Some(()));
     }
 
     #[test]

@@ -23,7 +23,7 @@ pub mod settings;
 mod web;
 
 pub use boot::check_data;
-pub use given::GivenFileError;
+pub use given::{GivenFileError, reload_certificates};
 pub use join::{JoinError, invitation};
 pub use root::{RootAccess, RootError};
 pub use server::{Server, StartError};

@@ -1,19 +1,18 @@
 //! Certificates that an operator provides: one for the server that browsers and other programs
 //! trust, and authorities for client certificates. They can change while connections are open.
 
-use super::algorithms;
+use super::client_authorities::ClientAuthorities;
+use super::pem;
+use super::x509::Certificate;
 use crate::clock;
 use crate::sync::watch;
 use rustls::crypto::aws_lc_rs::sign::any_supported_type;
 use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer, UnixTime};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 use std::sync::Arc;
 use std::time::Duration;
-use webpki::{
-    CertRevocationList, EndEntityCert, KeyUsage, OwnedCertRevocationList, RevocationOptionsBuilder,
-    UnknownStatusPolicy, anchor_from_trusted_cert,
-};
+use webpki::EndEntityCert;
 
 /// How long before its end a certificate is to be renewed at the latest.
 const RENEWED_BEFORE: Duration = Duration::from_hours(30 * 24);
@@ -36,6 +35,50 @@ pub enum GivenError {
     /// The file contains no list of revoked certificates in PEM.
     #[error("it contains no list of revoked certificates")]
     NoList,
+    /// A block of PEM would be skipped.
+    #[error(
+        "a PEM block is damaged, indented or of an unsupported kind: write the file again, with plain certificates or lists"
+    )]
+    DamagedBlock,
+    /// The file of the revocation lists has a certificate, which would have no effect.
+    #[error("the file of the revocation lists contains a certificate: move it to the authorities")]
+    CertificateAmongLists,
+    /// A certificate cannot be used.
+    #[error("certificate {number} {why}")]
+    Certificate {
+        /// Its position in the file, from 1.
+        number: usize,
+        /// The reason.
+        why: &'static str,
+    },
+    /// A revocation list cannot be used.
+    #[error("revocation list {number} {why}")]
+    List {
+        /// Its position in the file, from 1.
+        number: usize,
+        /// The reason.
+        why: &'static str,
+    },
+}
+
+impl GivenError {
+    pub(super) const fn of_certificate(number: usize, error: &webpki::Error) -> Self {
+        let why = why_unreadable(error);
+        Self::Certificate { number, why }
+    }
+}
+
+/// Why the library cannot parse a certificate, as the end of a sentence.
+const fn why_unreadable(error: &webpki::Error) -> &'static str {
+    match error {
+        webpki::Error::UnsupportedCertVersion => {
+            "is not of version 3: issue it again with an extension, such as subjectAltName"
+        }
+        webpki::Error::UnsupportedCriticalExtension => {
+            "has an unsupported critical extension, such as certificatePolicies: issue it again without `critical`"
+        }
+        _ => "is damaged",
+    }
 }
 
 /// All certificates and further host names that the operator provides. Each port has a clone.
@@ -46,8 +89,9 @@ pub struct Given(watch::Sender<GivenCertificates>);
 struct GivenCertificates {
     names: Vec<String>,
     pair: Option<Arc<CertifiedKey>>,
-    authorities: Vec<CertificateDer<'static>>,
-    revoked: Vec<CertRevocationList<'static>>,
+    /// When each certificate of the pair's chain begins and ends, since 1970.
+    validities: Vec<[Duration; 2]>,
+    authorities: ClientAuthorities,
     /// The version of the trusted authorities. It grows with each change.
     version: u64,
 }
@@ -74,7 +118,14 @@ impl Given {
     /// The files are invalid, or do not match. The previous pair stays in use.
     pub fn serve(&self, certificate: &[u8], key: &[u8]) -> Result<(), GivenError> {
         let pair = Arc::new(pair(certificate, key)?);
-        self.0.send_modify(|known| known.pair = Some(pair));
+        let validity = |(number, der): (usize, &CertificateDer<'_>)| {
+            let validity = Certificate::parse(der).and_then(|parsed| parsed.validity());
+            validity.ok_or(GivenError::of_certificate(number, &webpki::Error::BadDer))
+        };
+        let validities = (1..).zip(&pair.cert).map(validity);
+        let validities = validities.collect::<Result<_, _>>()?;
+        self.0
+            .send_modify(|known| (known.pair, known.validities) = (Some(pair), validities));
         Ok(())
     }
 
@@ -84,61 +135,34 @@ impl Given {
     ///
     /// # Errors
     ///
-    /// A file is not empty, but contains nothing valid. The previous files stay in use.
+    /// A file has a part that cannot be used. The previous files stay in use.
     pub fn believe(&self, authorities: &[u8], revoked: &[u8]) -> Result<(), GivenError> {
-        let authorities = match authorities {
-            [] => Vec::new(),
-            some => certificates(some)?,
-        };
-        let lists = CertificateRevocationListDer::pem_slice_iter(revoked)
-            .map(|list| Some(OwnedCertRevocationList::from_der(&list.ok()?).ok()?.into()));
-        let lists: Vec<_> = lists.collect::<Option<_>>().ok_or(GivenError::NoList)?;
-        if lists.is_empty() && !revoked.is_empty() {
-            return Err(GivenError::NoList);
-        }
+        let authorities = ClientAuthorities::parse(authorities, revoked)?;
         self.0.send_modify(|known| {
-            (known.authorities, known.revoked) = (authorities, lists);
+            known.authorities = authorities;
             known.version += 1;
         });
         Ok(())
     }
 
-    /// When the server's certificate expires, since 1970. None if there is no certificate.
+    /// When the first certificate of the server's chain expires, since 1970. None if there is no
+    /// certificate.
     pub fn ends(&self) -> Option<Duration> {
-        match self.checked_at(Duration::from_secs(u64::MAX >> 1))? {
-            webpki::Error::CertExpired { not_after, .. } => {
-                Some(Duration::from_secs(not_after.as_secs()))
-            }
-            _ => None,
-        }
+        let known = self.0.borrow();
+        known.validities.iter().map(|[_, ends]| *ends).min()
     }
 
-    /// How long the server's certificate is still valid, if it is to be renewed by now: from the last
-    /// quarter of its validity on, and at most 30 days before its end. With a fixed 30 days, a
+    /// How long the server's chain is still valid, if a certificate is to be renewed by now: from the
+    /// last quarter of its validity on, and at most 30 days before its end. With a fixed 30 days, a
     /// certificate that a tool renews every few hours or days would always cause a warning.
     pub fn ends_soon(&self) -> Option<Duration> {
-        let ends = self.ends()?;
-        let begins = match self.checked_at(Duration::ZERO)? {
-            webpki::Error::CertNotValidYet { not_before, .. } => {
-                Duration::from_secs(not_before.as_secs())
-            }
-            _ => Duration::ZERO,
+        let now = clock::since_1970();
+        let is_due = |[begins, ends]: &[Duration; 2]| {
+            ends.saturating_sub(now) <= RENEWED_BEFORE.min(ends.saturating_sub(*begins) / 4)
         };
-        let left = ends.saturating_sub(clock::since_1970());
-        let soon = RENEWED_BEFORE.min(ends.saturating_sub(begins) / 4);
-        (left <= soon).then_some(left)
-    }
-
-    /// The error of a check of the server's certificate at this time. The library reports a date of a
-    /// certificate only if that is why the certificate is not valid.
-    fn checked_at(&self, time: Duration) -> Option<webpki::Error> {
-        let pair = self.pair()?;
-        let leaf = EndEntityCert::try_from(pair.cert.first()?).ok()?;
-        let time = UnixTime::since_unix_epoch(time);
-        let algorithms = algorithms().all;
-        let usage = KeyUsage::server_auth();
-        let checked = leaf.verify_for_usage(algorithms, &[], &[], time, usage, None, None);
-        checked.err()
+        let is_any_due = self.0.borrow().validities.iter().any(is_due);
+        let left = self.ends()?.saturating_sub(now);
+        is_any_due.then_some(left)
     }
 
     pub(super) fn pair(&self) -> Option<Arc<CertifiedKey>> {
@@ -163,10 +187,10 @@ impl Given {
         let Some((leaf, others)) = chain.split_first() else {
             return Err("the client sent no certificate".to_owned());
         };
-        let unread = || "the certificate can't be read".to_owned();
-        let leaf = EndEntityCert::try_from(leaf).map_err(|_| unread())?;
-        let name = name_in(&leaf).ok_or_else(unread)?;
-        let checked = self.0.borrow().check(&leaf, others, at);
+        let unreadable = |error| format!("the certificate {}", why_unreadable(&error));
+        let leaf = EndEntityCert::try_from(leaf).map_err(unreadable)?;
+        let name = name_in(&leaf).ok_or("the certificate has no URI, DNS name or common name")?;
+        let checked = self.0.borrow().authorities.check(&leaf, others, at);
         match checked {
             Ok(()) => Ok(name),
             Err(webpki::Error::CertExpired { not_after, .. }) => {
@@ -177,6 +201,12 @@ impl Given {
             Err(webpki::Error::UnknownIssuer) => {
                 Err(format!("no configured CA signed the certificate of {name}"))
             }
+            Err(webpki::Error::CertNotValidYet { .. }) => Err(format!(
+                "the certificate of {name} is not valid yet: compare the clocks"
+            )),
+            Err(webpki::Error::RequiredEkuNotFoundContext(_)) => Err(format!(
+                "the certificate of {name} is not for clients: issue it with the extended key usage clientAuth"
+            )),
             Err(error) => Err(format!(
                 "the certificate of {name} is not accepted: {error}"
             )),
@@ -184,65 +214,22 @@ impl Given {
     }
 }
 
-impl GivenCertificates {
-    fn check(
-        &self,
-        leaf: &EndEntityCert<'_>,
-        others: &[CertificateDer<'_>],
-        at: Duration,
-    ) -> Result<(), webpki::Error> {
-        let anchors = self.authorities.iter().map(anchor_from_trusted_cert);
-        let anchors: Vec<_> = anchors.collect::<Result<_, _>>()?;
-        let lists: Vec<&CertRevocationList<'_>> = self.revoked.iter().collect();
-        // An authority without a list revokes nothing.
-        let revocation = RevocationOptionsBuilder::new(&lists).ok();
-        let revocation =
-            revocation.map(|it| it.with_status_policy(UnknownStatusPolicy::Allow).build());
-        let at = UnixTime::since_unix_epoch(at);
-        let algorithms = algorithms().all;
-        let usage = KeyUsage::client_auth();
-        leaf.verify_for_usage(algorithms, &anchors, others, at, usage, revocation, None)
-            .map(drop)
-    }
-}
-
 /// Parses a certificate and its key, both PEM.
 pub(super) fn pair(certificate: &[u8], key: &[u8]) -> Result<CertifiedKey, GivenError> {
-    let chain = certificates(certificate)?;
-    let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| GivenError::NoKey)?;
-    let key = any_supported_type(&key).map_err(|_| GivenError::NoKey)?;
-    let pair = CertifiedKey::new(chain, key);
+    let chain = pem::certificates(certificate)?;
+    let leaf = chain.first().ok_or(GivenError::NoCertificate)?;
+    EndEntityCert::try_from(leaf).map_err(|error| GivenError::of_certificate(1, &error))?;
+    let key = PrivateKeyDer::from_pem_slice(pem::normalized(key).as_bytes());
+    let key = any_supported_type(&key.map_err(|_| GivenError::NoKey)?);
+    let pair = CertifiedKey::new(chain, key.map_err(|_| GivenError::NoKey)?);
     pair.keys_match().map_err(|_| GivenError::NoPair)?;
     Ok(pair)
-}
-
-pub(super) fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, GivenError> {
-    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    let some = all.ok().filter(|all| !all.is_empty());
-    some.ok_or(GivenError::NoCertificate)
 }
 
 /// The name in a certificate. This is the first URI, such as a SPIFFE ID, or else the first DNS
 /// name, or else the common name.
 fn name_in(leaf: &EndEntityCert<'_>) -> Option<String> {
     let mut names = leaf.valid_uri_names().chain(leaf.valid_dns_names());
-    let name = names.next().or_else(|| common_name(leaf.subject()));
-    name.map(str::to_owned)
-}
-
-/// Finds the text after the identifier of a common name (X.520, 2.5.4.3) in the DER of a subject.
-fn common_name(subject: &[u8]) -> Option<&str> {
-    const ID: [u8; 5] = [0x06, 0x03, 0x55, 0x04, 0x03];
-    // Directories list the names from the root on, so the last one is that of the owner.
-    let at = subject.windows(ID.len()).rposition(|window| window == ID)?;
-    let [_, length, text @ ..] = subject.get(at + ID.len()..)? else {
-        return None;
-    };
-    // Longer texts have a length of several bytes, but a common name has at most 64 characters (RFC
-    // 5280).
-    let length = usize::from(*length);
-    let text = text.get(..length).filter(|_| length < 0x80)?;
-    std::str::from_utf8(text)
-        .ok()
-        .filter(|text| !text.is_empty())
+    let common_name = || Certificate::parse(&leaf.der())?.common_name();
+    names.next().map(str::to_owned).or_else(common_name)
 }

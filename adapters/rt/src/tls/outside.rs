@@ -1,7 +1,7 @@
 //! Connections to programs outside the cluster. Their certificates are checked as a browser does:
 //! by their chain, their dates and the name of the host.
 
-use super::given::certificates;
+use super::pem::certificates;
 use super::{Connector, GivenError, provider};
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore, version};

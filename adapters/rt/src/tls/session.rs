@@ -100,6 +100,23 @@ impl TlsStream {
     }
 }
 
+/// Whether the first byte of a client is that of a handshake (RFC 8446, section 5.1). The byte
+/// stays in the socket.
+#[cfg(not(madsim))]
+pub(super) async fn begins_with_tls(socket: &TcpStream) -> io::Result<bool> {
+    const HANDSHAKE: u8 = 22;
+    let mut first = [0];
+    let peeked = clock::timeout(GREETING_PATIENCE, socket.peek(&mut first)).await;
+    peeked.ok_or(io::ErrorKind::TimedOut)??;
+    Ok(first == [HANDSHAKE])
+}
+
+/// The sockets of the simulator cannot show a byte without taking it.
+#[cfg(madsim)]
+pub(super) async fn begins_with_tls(_: &TcpStream) -> io::Result<bool> {
+    Ok(true)
+}
+
 /// Makes the handshake within its timeout.
 async fn greet(
     socket: TcpStream,

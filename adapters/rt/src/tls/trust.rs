@@ -198,6 +198,11 @@ impl ClientCertVerifier for Clients {
         cert: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
+        // A certificate that cannot be parsed proves no user, so its key does not matter. The
+        // handshake goes on: the client may have an API key, or is told the reason.
+        if !self.only_servers && EndEntityCert::try_from(cert).is_err() {
+            return Ok(HandshakeSignatureValid::assertion());
+        }
         verify_tls13_signature(message, cert, signed, algorithms())
     }
 

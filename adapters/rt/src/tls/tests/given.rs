@@ -14,6 +14,8 @@ use rcgen::{
 use std::sync::Arc;
 use std::time::Duration;
 
+mod files;
+
 /// The certificate authority of a company.
 struct Company {
     issuer: Issuer<'static, KeyPair>,
@@ -28,12 +30,22 @@ struct Pair {
 
 impl Company {
     fn new(name: &str) -> Self {
+        Self::below(name, None)
+    }
+
+    /// An authority with the serial number 7, which `parent` has issued, or else itself.
+    fn below(name: &str, parent: Option<&Self>) -> Self {
         let key = KeyPair::generate().expect("there are random numbers");
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         params.distinguished_name.push(DnType::CommonName, name);
-        let certificate = params.self_signed(&key).expect("it is whole");
+        params.serial_number = Some(SerialNumber::from(7));
+        let certificate = match parent {
+            Some(parent) => params.signed_by(&key, &parent.issuer),
+            None => params.self_signed(&key),
+        };
+        let certificate = certificate.expect("it is whole");
         Self {
             pem: certificate.pem(),
             issuer: Issuer::new(params, key),
@@ -59,6 +71,11 @@ impl Company {
 
     /// A revocation list with the certificate number 7.
     fn revoked(&self) -> String {
+        self.list_of(7)
+    }
+
+    /// A revocation list with the certificate of this number.
+    fn list_of(&self, serial: u64) -> String {
         let day = |year| date_time_ymd(year, 1, 1);
         let list = CertificateRevocationListParams {
             this_update: day(2020),
@@ -66,7 +83,7 @@ impl Company {
             crl_number: SerialNumber::from(1),
             issuing_distribution_point: None,
             revoked_certs: vec![RevokedCertParams {
-                serial_number: SerialNumber::from(7),
+                serial_number: SerialNumber::from(serial),
                 revocation_time: day(2020),
                 reason_code: None,
                 invalidity_date: None,
@@ -125,7 +142,7 @@ fn a_client_certificate_names_a_user_while_an_authority_is_believed() {
     let server = ours.sign(|params| {
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     });
-    assert!(refused(user(&server, &given)).contains("is not accepted"));
+    assert!(refused(user(&server, &given)).contains("extended key usage clientAuth"));
     let revoked = ours.revoked();
     given
         .believe(ours.pem.as_bytes(), revoked.as_bytes())

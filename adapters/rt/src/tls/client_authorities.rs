@@ -1,0 +1,149 @@
+//! The authorities of client certificates, and the certificates that they have revoked.
+//!
+//! A certificate is revoked if any list of its issuer names it. `webpki` cannot check that: it uses
+//! the first list with the issuer's name, whichever key signed it, and checks no trust anchor.
+
+use super::x509::{Certificate, Signed};
+use super::{GivenError, algorithms, pem};
+use rustls::pki_types::{CertificateDer, SubjectPublicKeyInfoDer, TrustAnchor, UnixTime};
+use std::time::Duration;
+use webpki::{
+    Cert, CertRevocationList, EndEntityCert, Error, KeyUsage, OwnedCertRevocationList,
+    VerifiedPath, anchor_from_trusted_cert, spki_for_anchor,
+};
+
+type PublicKey = SubjectPublicKeyInfoDer<'static>;
+
+#[derive(Debug, Default)]
+pub(super) struct ClientAuthorities {
+    anchors: Vec<TrustAnchor<'static>>,
+    /// The keys of the anchors that are revoked, or that a revoked one has issued.
+    revoked_keys: Vec<PublicKey>,
+    lists: Vec<RevocationList>,
+}
+
+#[derive(Debug)]
+struct RevocationList {
+    list: CertRevocationList<'static>,
+    /// The key of the anchor that signed it. Without one, it counts for every issuer of its name.
+    signer: Option<PublicKey>,
+}
+
+impl RevocationList {
+    /// Parses the list with this `number` in its file.
+    fn parse(der: &[u8], number: usize, anchors: &[Certificate]) -> Result<Self, GivenError> {
+        let refused = |why| GivenError::List { number, why };
+        let signed = Signed::parse(der).ok_or(refused("is damaged"))?;
+        if signed.is_list_of_version_1() {
+            let why = "has version 1: make one of version 2, with OpenSSL by setting `crlnumber`";
+            return Err(refused(why));
+        }
+        let list = OwnedCertRevocationList::from_der(der).map_err(|error| match error {
+            Error::UnsupportedDeltaCrl => refused("is a delta list: use a complete one"),
+            Error::UnsupportedIndirectCrl => refused("is indirect: use one of each issuer"),
+            Error::UnsupportedCriticalExtension => refused("has an unsupported critical extension"),
+            _ => refused("does not follow RFC 5280, or covers only some reasons"),
+        })?;
+        let list = CertRevocationList::from(list);
+        let mut anchors = anchors.iter();
+        let signer = anchors.find(|anchor| anchor.has_signed(list.issuer(), &signed));
+        let signer = signer.map(|anchor| anchor.key().clone());
+        Ok(Self { list, signer })
+    }
+
+    /// Whether it names the certificate with this issuer and serial number. `is_issuer` tells the
+    /// key of the issuer from those of other authorities with the same name.
+    fn names(&self, issuer: &[u8], serial: &[u8], is_issuer: impl Fn(&PublicKey) -> bool) -> bool {
+        self.list.issuer() == issuer
+            && !matches!(self.list.find_serial(serial), Ok(None))
+            && self.signer.as_ref().is_none_or(is_issuer)
+    }
+}
+
+impl ClientAuthorities {
+    /// Parses two PEM files, which may be empty. Lists count in both.
+    pub(super) fn parse(authorities: &[u8], revoked: &[u8]) -> Result<Self, GivenError> {
+        let (certificates, lists) = (pem::certificates(authorities)?, pem::lists(revoked)?);
+        if certificates.is_empty() && !authorities.is_empty() {
+            return Err(GivenError::NoCertificate);
+        }
+        if lists.is_empty() && !revoked.is_empty() {
+            return Err(GivenError::NoList);
+        }
+        if !pem::certificates(revoked)?.is_empty() {
+            return Err(GivenError::CertificateAmongLists);
+        }
+        let (mut anchors, mut parsed) = (Vec::new(), Vec::new());
+        for (number, der) in (1..).zip(&certificates) {
+            let refused = |error| GivenError::of_certificate(number, &error);
+            anchors.push(anchor_from_trusted_cert(der).map_err(refused)?.to_owned());
+            parsed.push(Certificate::parse(der).ok_or_else(|| refused(Error::BadDer))?);
+        }
+        let lists = (1..).zip(lists.into_iter().chain(pem::lists(authorities)?));
+        let lists = lists.map(|(number, der)| RevocationList::parse(&der, number, &parsed));
+        let lists = lists.collect::<Result<Vec<_>, _>>()?;
+        Ok(Self {
+            anchors,
+            revoked_keys: revoked_keys(&parsed, &lists),
+            lists,
+        })
+    }
+
+    /// Checks the certificate of a client, which also sent `others`, at the time `at`.
+    pub(super) fn check(
+        &self,
+        leaf: &EndEntityCert<'_>,
+        others: &[CertificateDer<'_>],
+        at: Duration,
+    ) -> Result<(), Error> {
+        let (at, usage) = (UnixTime::since_unix_epoch(at), KeyUsage::client_auth());
+        let (algorithms, anchors) = (algorithms().all, &self.anchors);
+        let unrevoked = |path: &VerifiedPath<'_>| self.check_revocation(path);
+        leaf.verify_for_usage(
+            algorithms,
+            anchors,
+            others,
+            at,
+            usage,
+            None,
+            Some(&unrevoked),
+        )
+        .map(drop)
+    }
+
+    fn check_revocation(&self, path: &VerifiedPath<'_>) -> Result<(), Error> {
+        let leaf: &Cert<'_> = path.end_entity();
+        let mut issuer_key = spki_for_anchor(path.anchor());
+        for one in path.intermediate_certificates().rev().chain([leaf]) {
+            let is_issuer = |key: &PublicKey| *key == issuer_key;
+            let mut lists = self.lists.iter();
+            if self.revoked_keys.contains(&issuer_key)
+                || lists.any(|list| list.names(one.issuer(), one.serial(), is_issuer))
+            {
+                return Err(Error::CertRevoked);
+            }
+            issuer_key = one.subject_public_key_info();
+        }
+        Ok(())
+    }
+}
+
+fn revoked_keys(anchors: &[Certificate], lists: &[RevocationList]) -> Vec<PublicKey> {
+    let is_listed = |anchor: &&Certificate| {
+        let is_issuer = |key: &PublicKey| {
+            let mut owners = anchors.iter().filter(|other| other.key() == key);
+            owners.any(|owner| owner.has_issued(anchor))
+        };
+        let mut lists = lists.iter();
+        // A root has no issuer. Its serial number may also be that of a certificate that it signed.
+        lists.any(|list| list.names(anchor.issuer(), anchor.serial(), is_issuer))
+            && !anchor.has_issued(anchor)
+    };
+    let (mut revoked, mut others): (Vec<_>, Vec<_>) = anchors.iter().partition(is_listed);
+    let mut keys = Vec::new();
+    while let Some(issuer) = revoked.pop() {
+        revoked.extend(others.extract_if(.., |other| issuer.has_issued(other)));
+        keys.push(issuer.key().clone());
+    }
+    keys
+}

@@ -1,0 +1,196 @@
+//! All that a file says counts, or the file is refused.
+
+use super::{Company, Pair};
+use crate::clock;
+use crate::tls::{Given, GivenError, pem};
+use rcgen::{CustomExtension, DistinguishedName, DnType, date_time_ymd};
+
+const REVOKED: &str = "the certificate of web is revoked";
+
+/// The name of a client that sends `others` after its certificate, or why it is refused.
+fn name([authorities, lists]: [&[&str]; 2], client: &Pair, others: &[&str]) -> String {
+    let given = Given::default();
+    let believed = given.believe(authorities.concat().as_bytes(), lists.concat().as_bytes());
+    believed.expect("the files are valid");
+    let chain = client.certificate.pem() + &others.concat();
+    let chain = pem::certificates(chain.as_bytes()).expect("they are certificates");
+    given
+        .name(&chain, clock::since_1970())
+        .unwrap_or_else(|why| why)
+}
+
+#[test]
+fn the_user_is_the_common_name_whatever_other_attributes_contain() {
+    let ours = Company::new("ours");
+    let unit = "\x06\x03\x55\x04\x03\x0c\x05admin";
+    let with = |common_name: Option<&str>| {
+        let client = ours.sign(|params| {
+            let mut subject = DistinguishedName::new();
+            common_name.inspect(|name| subject.push(DnType::CommonName, *name));
+            subject.push(DnType::OrganizationalUnitName, unit);
+            params.distinguished_name = subject;
+        });
+        name([&[&ours.pem], &[]], &client, &[])
+    };
+    assert_eq!(with(Some("alice")), "alice");
+    assert!(with(None).contains("has no URI, DNS name or common name"));
+}
+
+#[test]
+fn a_revoked_authority_proves_nothing_wherever_its_certificate_is() {
+    let top = Company::new("top");
+    let middle = Company::below("middle", Some(&top));
+    let low = Company::below("low", Some(&middle));
+    let (web, chain) = (low.sign(|_| {}), [low.pem.as_str(), &middle.pem]);
+    let bundles: [&[&str]; 4] = [
+        &[&top.pem],
+        &[&top.pem, &middle.pem],
+        &[&low.pem, &middle.pem, &top.pem],
+        &[&middle.pem],
+    ];
+    for bundle in bundles {
+        assert_eq!(name([bundle, &[&top.list_of(8)]], &web, &chain), "web");
+        assert_eq!(name([bundle, &[&top.revoked()]], &web, &chain), REVOKED);
+    }
+    // The root has the number 7 itself, but only its issuer could revoke it.
+    let other = top.sign(|params| params.serial_number = Some(9.into()));
+    assert_eq!(name([bundles[1], &[&top.revoked()]], &other, &[]), "web");
+}
+
+#[test]
+fn each_list_counts_for_the_key_that_signed_it() {
+    let (old, new) = (Company::new("ours"), Company::new("ours"));
+    let (revoking, other) = (old.revoked(), old.list_of(8));
+    let (of_old, of_new) = (old.sign(|_| {}), new.sign(|_| {}));
+    let both: &[&str] = &[&new.pem, &old.pem];
+    let of_new_key = new.list_of(8);
+    let orders: [&[&str]; 3] = [
+        &[&other, &revoking],
+        &[&revoking, &other],
+        &[&of_new_key, &revoking],
+    ];
+    for lists in orders {
+        assert_eq!(name([both, lists], &of_old, &[]), REVOKED);
+        assert_eq!(name([both, lists], &of_new, &[]), "web");
+    }
+    assert_eq!(name([&[&old.pem, &revoking], &[]], &of_old, &[]), REVOKED);
+    // The list of a removed authority may stay.
+    assert_eq!(name([&[&new.pem], &[&other]], &of_new, &[]), "web");
+}
+
+#[test]
+fn no_block_of_a_file_is_skipped() {
+    let (first, second) = (Company::new("first"), Company::new("second"));
+    let clients = [first.sign(|_| {}), second.sign(|_| {})];
+    let joins: [fn(&str, &str) -> String; 4] = [
+        |one, other| format!("\u{feff}{one}\u{feff}{other}"),
+        |one, other| format!("{}{other}", one.trim_end()),
+        |one, other| format!("{}\u{feff}{other}", one.trim_end()),
+        |one, other| format!("subject=x\n{one}\n{other}").replace('\n', "\r\n"),
+    ];
+    for join in joins {
+        let authorities = join(&first.pem, &second.pem);
+        let lists = join(&first.revoked(), &second.revoked());
+        for client in &clients {
+            assert_eq!(name([&[&authorities], &[]], client, &[]), "web");
+            assert_eq!(name([&[&authorities], &[&lists]], client, &[]), REVOKED);
+        }
+        let (given, own) = (Given::default(), &clients[0]);
+        let chain = join(&own.certificate.pem(), &first.pem);
+        let key = join(&own.key.serialize_pem(), "");
+        given
+            .serve(chain.as_bytes(), key.as_bytes())
+            .expect("they match");
+        assert_eq!(given.pair().expect("it is served").cert.len(), 2);
+    }
+    let damages: [fn(&str) -> String; 4] = [
+        |block| format!(" {block}"),
+        |block| block[1..].to_owned(),
+        |block| block[..block.len() / 2].to_owned(),
+        |block| {
+            block
+                .replace("BEGIN ", "BEGIN TRUSTED ")
+                .replace("END ", "END TRUSTED ")
+        },
+    ];
+    let believe = |authorities: &str, lists: &str| {
+        Given::default().believe(authorities.as_bytes(), lists.as_bytes())
+    };
+    for damage in damages {
+        let damaged = Err(GivenError::DamagedBlock);
+        assert_eq!(believe(&(damage(&second.pem) + &first.pem), ""), damaged);
+        assert_eq!(
+            believe(&first.pem, &(first.revoked() + &damage(&second.revoked()))),
+            damaged
+        );
+    }
+    let mixed = believe(&first.pem, &(first.revoked() + &second.pem));
+    assert_eq!(mixed, Err(GivenError::CertificateAmongLists));
+}
+
+#[test]
+fn a_certificate_that_cannot_be_used_is_refused_with_the_reason() {
+    let ours = Company::new("ours");
+    let odd = ours.sign(|params| {
+        let mut policies = CustomExtension::from_oid_content(&[2, 5, 29, 32], vec![0x30, 0]);
+        policies.set_criticality(true);
+        params.custom_extensions.push(policies);
+    });
+    let reason = "has an unsupported critical extension";
+    assert!(name([&[&ours.pem], &[]], &odd, &[]).contains(reason));
+    let (certificate, key) = (odd.certificate.pem(), odd.key.serialize_pem());
+    let served = Given::default().serve(certificate.as_bytes(), key.as_bytes());
+    assert!(served.expect_err("it is odd").to_string().contains(reason));
+}
+
+/// What `openssl x509 -req` and `openssl ca -gencrl` of OpenSSL 3.0 make without extensions.
+const CERTIFICATE_1: &str = "\
+-----BEGIN CERTIFICATE-----
+MIHEMHgCAQEwBQYDK2VwMA4xDDAKBgNVBAMMA29sZDAgFw0yNjEyMjYxNTQwMzha
+GA8yMTI2MTIwMjE1NDAzOFowDjEMMAoGA1UEAwwDb2xkMCowBQYDK2VwAyEAwB6Q
+joKE+lADvCalVMb0HMWRO2NHXrHvEHz7nP1BG5owBQYDK2VwA0EA+ZtoKDU5s9sq
+7zO0AGZ5hdnAiHwAP9wploTXdY18LGCnAU60+x1Dhr+U+piLnkB9RtgCoVuUHipJ
+Dta65S71DA==
+-----END CERTIFICATE-----
+";
+const LIST_1: &str = "\
+-----BEGIN X509 CRL-----
+MIGBMDUwBQYDK2VwMA4xDDAKBgNVBAMMA29sZBcNMjYxMjI2MTU0MDM4WhcNMjcw
+MTI1MTU0MDM4WjAFBgMrZXADQQDIzhbmYjRgCObCb3L3Vr7tfmfJk4SH33+emG7H
+BWsbSidwG6v+YdrRlAf30u/Ffepz3yTkhsAEqpW0rB7DMBoJ
+-----END X509 CRL-----
+";
+
+#[test]
+fn only_an_authority_may_be_of_version_1() {
+    let (given, certificate) = (Given::default(), CERTIFICATE_1.as_bytes());
+    given.believe(certificate, b"").expect("it is an authority");
+    let why = |result: Result<(), GivenError>| result.expect_err("it is too old").to_string();
+    let list = why(given.believe(certificate, LIST_1.as_bytes()));
+    assert!(
+        list.starts_with("revocation list 1 has version 1"),
+        "{list}"
+    );
+    let served = why(given.serve(certificate, b""));
+    assert!(served.contains("is not of version 3"), "{served}");
+}
+
+#[test]
+fn a_chain_ends_with_its_earliest_certificate() {
+    let (ours, end) = (Company::new("ours"), date_time_ymd(2020, 1, 1));
+    let (own, ended) = (
+        ours.sign(|_| {}),
+        ours.sign(|params| params.not_after = end),
+    );
+    let (chain, key) = (
+        own.certificate.pem() + &ended.certificate.pem(),
+        own.key.serialize_pem(),
+    );
+    let given = Given::default();
+    given
+        .serve(chain.as_bytes(), key.as_bytes())
+        .expect("they match");
+    let ends = given.ends().map(|ends| ends.as_secs());
+    assert_eq!(ends, Some(end.unix_timestamp().unsigned_abs()));
+    assert!(given.ends_soon().is_some_and(|left| left.is_zero()));
+}
