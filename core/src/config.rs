@@ -15,12 +15,15 @@ use alloc::vec::Vec;
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
+mod admission;
 mod change;
 mod codec;
 mod membership;
 mod rights;
 mod shared;
 
+pub(crate) use admission::Admission;
+pub use admission::UsedInvite;
 pub use change::{AppliedChange, Change, ChangeConflict, Invite, Refused};
 pub use codec::FormError;
 pub use membership::{Membership, PlannedRole, Role, Seat};
@@ -29,6 +32,7 @@ pub use rights::{
     Unauthenticated, User, UserQuota, Verb, check_user,
 };
 pub(crate) use rights::{UserLimits, command, service_of};
+pub(crate) use shared::check_zone_name;
 pub use shared::{Access, ConfigRelation, Policy, Quota, Shared, Zone};
 
 // The order of the fields is their order in the encoded configuration: see `config/codec.rs`.

@@ -94,6 +94,8 @@ pub struct Node {
     proofs: Proofs,
     /// The IDs of the authorities whose API keys are accepted. If there are none, all are.
     authorities: Vec<String>,
+    /// The agreed time at which the next API key expires.
+    next_key_expiry: ClusterTime,
     /// What the replica has asked for in this step. Empty between steps.
     effects: Vec<Effect>,
     /// The host's list of outputs during a step. Empty between steps.
@@ -275,6 +277,7 @@ impl Node {
             led: Led::default(),
             proofs: Proofs::new(secrets),
             authorities: Vec::new(),
+            next_key_expiry: ClusterTime::ZERO,
             effects: Vec::new(),
             out: Vec::new(),
             limits: Limits::default(),
@@ -479,6 +482,7 @@ impl Node {
             for effect in core::mem::take(&mut self.effects) {
                 self.perform(effect);
             }
+            self.dismiss_expired_keys();
             self.apply_decided();
             self.start_disk_reads();
             if self.effects.is_empty() {

@@ -21,6 +21,7 @@ pub mod metrics;
 pub mod node_sender;
 pub mod peers;
 pub mod published;
+mod refused_credentials;
 mod seldom;
 mod snapshots;
 mod syncer;
@@ -31,6 +32,7 @@ pub use metrics::Metrics;
 pub use node_sender::{Age, Conn, Full, LogInstant, NodeSender, Replies, Stopped};
 pub use peers::Peers;
 pub use published::{Published, Publisher, publish};
+pub use refused_credentials::log_refused_credential;
 pub use seldom::Seldom;
 pub use syncer::SyncMode;
 

@@ -1,8 +1,8 @@
 //! Changes of the shared configuration. Each is a compare-and-set in the log.
 
 use super::{
-    Access, ConfigVersion, Enforcement, KeyHash, Member, Membership, PlannedRole, Policy, Quota,
-    Right, Role, Rule, Shared, Zone, codec,
+    Access, Admission, ConfigVersion, Enforcement, KeyHash, Member, Membership, PlannedRole,
+    Policy, Quota, Right, Role, Rule, Shared, Zone, codec,
 };
 use crate::ids::{ChangeId, NodeId, Slot, ZoneId};
 use crate::limits::{
@@ -254,6 +254,11 @@ pub enum ChangeConflict {
     /// Zones, users and rules together would exceed the maximum size of the configuration.
     #[error("the configuration is full: remove users, rules or zones")]
     Full,
+    /// The change would admit a server that no operator has approved.
+    #[error(
+        "this server waits for approval: run `tenure member approve` with --root, or remove it"
+    )]
+    AwaitsApproval,
 }
 
 impl Shared {
@@ -269,6 +274,18 @@ impl Shared {
         expect: ChangeId,
         change: &Change,
     ) -> Result<Self, Refused> {
+        self.apply_by(Admission::Strict, (at, stamp), by, expect, change)
+    }
+
+    /// Like [`Self::apply`], by the rules of a certain level.
+    pub(crate) fn apply_by(
+        &self,
+        admission: Admission,
+        (at, stamp): (Slot, ClusterTime),
+        by: &str,
+        expect: ChangeId,
+        change: &Change,
+    ) -> Result<Self, Refused> {
         let now = self.mark();
         let id = ChangeId::new(at.get());
         if expect != now.change || id <= now.change {
@@ -276,6 +293,9 @@ impl Shared {
         }
         let mut next = self.clone();
         next.put(stamp, change)?;
+        if admission == Admission::Strict {
+            next.admit_strictly(self, change)?;
+        }
         if codec::body(&next).len() > CONFIG_BYTES_MAX - CONFIG_HISTORY_BYTES {
             return Err(ChangeConflict::Full.into());
         }
@@ -336,6 +356,7 @@ impl Shared {
         by: &str,
         change: Change,
     ) -> Self {
+        self.forget_used_invites(stamp);
         let members = &self.members;
         self.draining
             .retain(|node| members.iter().any(|member| member.node == *node));

@@ -1,17 +1,18 @@
 //! Encodes a shared configuration for superblocks and snapshots.
 //!
 //! ```text
-//! config  = version  cluster  genesis-hash  body  leaving  history  closed  rates  rights
+//! config  = version  cluster  genesis-hash  body  leaving  history  closed  rates  rights  used
 //! body    = epoch  members  zones  policy  since  node-last  invites  draining
 //! closed  = (zone  access)*       zones that are restricted in what they may begin
 //! rates   = (zone  rate)*         zones that may begin only so much per second
 //! rights  = enforcement  rule*  api-key*
+//! used    = (secret-hash  node  until)*
 //! history = past*                 past = mark  stamp  by  change
 //! ```
 //!
-//! Version 1 ends with the history, and version 2 with the rates. The hash of a configuration
-//! covers the body. If there are restrictions or rights, it also covers `closed` and `rates`. If
-//! there are rights, it covers those as well.
+//! Version 1 ends with the history, version 2 with the rates, and version 3 with the rights. The
+//! hash of a configuration covers the body. If there are restrictions or rights, it also covers
+//! `closed` and `rates`. It covers the rights and the used invitations, if there are any.
 //!
 //! The encoding is Postcard: numbers are varints, and texts and lists begin with a varint length.
 //! The fields have the order of their structs. `config/tests.rs` contains encoded examples.
@@ -36,7 +37,9 @@ use serde::{Deserialize, Serialize};
 const VERSION_OPEN: u8 = 1;
 /// The version without users.
 const VERSION_HELD_BACK: u8 = 2;
-const VERSION: u8 = 3;
+/// The version without used invitations.
+const VERSION_USERS: u8 = 3;
+const VERSION: u8 = 4;
 
 /// Why bytes are not a valid configuration.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -45,7 +48,7 @@ pub enum FormError {
     #[error("the configuration cannot be read")]
     Form,
     /// A newer Tenure wrote the configuration.
-    #[error("configuration version {found}; this server supports 1 to 3")]
+    #[error("configuration version {found}; this server supports 1 to 4")]
     Version {
         /// The version read.
         found: u8,
@@ -88,6 +91,9 @@ pub(super) fn body(shared: &Shared) -> Vec<u8> {
     }
     if has_rights {
         body.extend(bytes_of(&shared.rights));
+    }
+    if !shared.used_invites.is_empty() {
+        body.extend(bytes_of(&shared.used_invites));
     }
     body
 }
@@ -143,8 +149,11 @@ impl Shared {
         if version >= VERSION_HELD_BACK {
             bytes.extend(bytes_of(&(&self.closed, &self.rates)));
         }
-        if version == VERSION {
+        if version >= VERSION_USERS {
             bytes.extend(bytes_of(&self.rights));
+        }
+        if version == VERSION {
+            bytes.extend(bytes_of(&self.used_invites));
         }
         assert!(
             bytes.len() <= CONFIG_BYTES_MAX,
@@ -171,8 +180,12 @@ impl Shared {
             _ => take(rest)?,
         };
         let (rights, rest) = match found {
-            VERSION => take(rest)?,
+            VERSION_USERS.. => take(rest)?,
             _ => (Rights::default(), rest),
+        };
+        let (used_invites, rest) = match found {
+            VERSION => take(rest)?,
+            _ => (Vec::new(), rest),
         };
         if !rest.is_empty() {
             return Err(FormError::Trailing { extra: rest.len() });
@@ -195,6 +208,7 @@ impl Shared {
             since: body.since,
             node_last: body.node_last,
             invites: body.invites,
+            used_invites,
             draining: body.draining.into_iter().collect(),
             closed,
             rates,
@@ -214,9 +228,12 @@ impl Shared {
     /// The lowest version that can express this configuration, so that older servers can read it as
     /// long as possible.
     fn version(&self) -> u8 {
+        if !self.used_invites.is_empty() {
+            return VERSION;
+        }
         let mut made = self.history.iter().map(|past| &past.change);
         if self.rights != Rights::default() || made.clone().any(Change::is_of_rights) {
-            return VERSION;
+            return VERSION_USERS;
         }
         let holds_back =
             |change: &Change| matches!(change, Change::Access { .. } | Change::Rate { .. });
@@ -250,7 +267,7 @@ impl Shared {
         if highest > Some(self.node_last) {
             return Err("a member's id is higher than the last one that was used");
         }
-        if self.invites.len() > INVITES_MAX {
+        if self.invites.len() > INVITES_MAX || self.used_invites.len() > MEMBERS_MAX {
             return Err("there are too many invitations");
         }
         if self.leaving.len() > MEMBERS_MAX {

@@ -206,8 +206,8 @@ impl Right {
 #[derive(Clone, Debug, Eq, PartialEq, Serialize, Deserialize)]
 pub struct Rule {
     /// The name of a user, or the beginning of a name with `*`. A `*` alone stands for each
-    /// authenticated user. Users that a certificate proves match only if the beginning starts with
-    /// `cert:`. A name with `+*` stands for a service and for each user of the service.
+    /// authenticated user. Users that a certificate proves match another beginning only if that
+    /// starts with `cert:`. A name with `+*` stands for a service and for each user of the service.
     pub user: String,
     /// The right that the users get.
     pub right: Right,

@@ -1,5 +1,6 @@
 //! The configuration that all servers have in common.
 
+use super::admission::UsedInvite;
 use super::change::{AppliedChange, Invite};
 use super::rights::Rights;
 use super::{ConfigError, ConfigVersion, Member, Role, codec};
@@ -93,6 +94,8 @@ pub struct Shared {
     pub(super) node_last: NodeId,
     /// Open invitations to become a member.
     pub(super) invites: Vec<Invite>,
+    /// Used invitations that have not expired, of members without a vote.
+    pub(super) used_invites: Vec<UsedInvite>,
     /// Drained members, which shall neither lead nor take clients.
     pub(super) draining: BTreeSet<NodeId>,
     /// Zones that are restricted in what they may begin. All others are open.
@@ -352,7 +355,7 @@ pub(super) fn check_location(location: &str) -> Result<(), &'static str> {
     Ok(())
 }
 
-pub(super) fn check_zone_name(name: &str) -> Result<(), &'static str> {
+pub(crate) fn check_zone_name(name: &str) -> Result<(), &'static str> {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
     if name.is_empty() || name.len() > ZONE_NAME_BYTES_MAX {
         return Err("a zone's name must have 1 to 64 bytes");

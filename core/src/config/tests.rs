@@ -410,8 +410,8 @@ fn every_cut_and_every_addition_is_refused() {
         Shared::parse(&longer),
         Err(FormError::Trailing { extra: 1 })
     );
-    let later = [&[4], &bytes[1..]].concat();
-    assert_eq!(Shared::parse(&later), Err(FormError::Version { found: 4 }));
+    let later = [&[5], &bytes[1..]].concat();
+    assert_eq!(Shared::parse(&later), Err(FormError::Version { found: 5 }));
 }
 
 #[test]

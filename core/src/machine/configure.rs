@@ -5,7 +5,7 @@ use super::answer::{Answer, Refusal};
 use super::command::{Command, Configure};
 use super::level::Level;
 use super::{Machine, Origin};
-use crate::config::{ConfigVersion, Refused, Shared};
+use crate::config::{Admission, ConfigVersion, Refused, Shared};
 use crate::time::ClusterTime;
 
 impl Machine {
@@ -60,10 +60,12 @@ impl Machine {
             let what = "some servers run a version without users: upgrade them first";
             return Err(Refusal::Invalid { what });
         }
-        let next = self
-            .shared
-            .apply(origin.slot, self.stamp, by, *expect, change);
-        match next {
+        let admission = match self.level >= Level::SENDER_TIME {
+            true => Admission::Strict,
+            false => Admission::Lenient,
+        };
+        let at = (origin.slot, self.stamp);
+        match self.shared.apply_by(admission, at, by, *expect, change) {
             Ok(next) => Ok((next.mark(), Some(next))),
             Err(Refused::Moved { now }) => {
                 let made = self.shared.made(by, *expect, change);

@@ -51,6 +51,11 @@ impl Machine {
         Ok(answer)
     }
 
+    /// Why an operator cannot take a grant, if that is so.
+    pub(crate) fn why_not_forced(&self, zone: ZoneId, force: &Force) -> Option<Refusal> {
+        self.plan_force(zone, force).err()
+    }
+
     /// The grant that an operator takes, and its latest end if it is revoked. Changes nothing.
     pub(super) fn plan_force(
         &self,

@@ -2,7 +2,7 @@
 //! that slot.
 
 use super::Node;
-use super::input::{Query, Verify};
+use super::input::{Query, Request, Verify};
 use super::output::{Failure, Guessed, Reply};
 use super::rights::{leave_out, leave_out_others};
 use crate::config::{Identity, Reach};
@@ -11,6 +11,7 @@ use crate::limits::{FORWARD_RETRY, REQUEST_PATIENCE};
 use crate::machine::command::Command;
 use crate::query::{self, DryRun};
 use crate::time::{ClusterTime, HostTime};
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -18,9 +19,17 @@ use core::time::Duration;
 #[derive(Debug)]
 struct PendingQuery {
     tag: Tag,
-    by: (Identity, ZoneId),
-    query: Query,
+    question: Question,
     born: HostTime,
+}
+
+/// What is answered once this server is up to date.
+#[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "nearly all are queries")]
+enum Question {
+    Query((Identity, ZoneId), Query),
+    /// Whether the ticket, session or fence in this request exists.
+    Number(Box<Request>),
 }
 
 /// Queries that share one request to the leader.
@@ -62,12 +71,15 @@ impl Reads {
     }
 
     pub(super) fn ask(&mut self, tag: Tag, by: (Identity, ZoneId), query: Query, born: HostTime) {
+        self.add(tag, Question::Query(by, query), born);
+    }
+
+    fn add(&mut self, tag: Tag, question: Question, born: HostTime) {
         self.count += 1;
         self.check_at = self.check_at.or(Some(born.plus(FORWARD_RETRY)));
         self.fresh.push(PendingQuery {
             tag,
-            by,
-            query,
+            question,
             born,
         });
     }
@@ -133,6 +145,17 @@ impl Reads {
 }
 
 impl Node {
+    /// Answers a request with a number that this server does not know, when it is up to date.
+    pub(super) fn catch_up(&mut self, tag: Tag, request: Box<Request>) {
+        if let Err(why) = self.check_leader() {
+            return self.fail(tag, why);
+        }
+        if self.reads.len() >= self.limits.queues.reads {
+            return self.fail(tag, Failure::Busy);
+        }
+        self.reads.add(tag, Question::Number(request), self.now);
+    }
+
     pub(super) fn flush_reads(&mut self) {
         // Without a leader the queries wait, and go to the next leader at once.
         if self.reads.fresh.is_empty() || self.replica.leader().is_none() {
@@ -159,9 +182,12 @@ impl Node {
         for (_, batch) in ready.collect::<Vec<_>>() {
             let (_, stamp) = batch.at.unwrap_or_default();
             let stamp = stamp.max(self.machine.stamp());
-            for PendingQuery { tag, by, query, .. } in batch.asked {
+            for PendingQuery { tag, question, .. } in batch.asked {
                 self.reads.count -= 1;
-                self.reply_to(tag, (&by.0, by.1), &query, stamp);
+                match question {
+                    Question::Query(by, query) => self.reply_to(tag, (&by.0, by.1), &query, stamp),
+                    Question::Number(asked) => self.reply(tag, self.answer_unknown_number(&asked)),
+                }
             }
         }
     }
@@ -186,7 +212,19 @@ impl Node {
     }
 
     fn look(&self, by: (&Identity, ZoneId), query: &Query, stamp: ClusterTime) -> Reply {
-        let (zone, slot, sight) = (by.1, self.machine.applied(), &self.sight(by));
+        match self.sight_for_query(by, query) {
+            Ok(sight) => self.look_with((by, &sight), query, stamp),
+            Err(why) => Reply::Failed(why),
+        }
+    }
+
+    fn look_with(
+        &self,
+        (by, sight): ((&Identity, ZoneId), &Reach<'_>),
+        query: &Query,
+        stamp: ClusterTime,
+    ) -> Reply {
+        let (zone, slot) = (by.1, self.machine.applied());
         match query {
             Query::Config => Reply::Config {
                 shared: self.machine.shared().clone(),

@@ -47,6 +47,7 @@ impl Node {
         let reply = match stop {
             Stop::Failed(failure) => Reply::Failed(failure),
             Stop::Said(reply) => *reply,
+            Stop::UnknownNumber(request) => return self.catch_up(tag, request),
             Stop::Wrong(of) => {
                 self.note_wrong(zone, of);
                 Reply::Failed(Failure::BadProof)
@@ -378,6 +379,8 @@ pub(super) enum Stop {
     Failed(Failure),
     /// The answer is known already.
     Said(Box<Reply>),
+    /// The request names a ticket, session or fence that this server does not know yet.
+    UnknownNumber(Box<Request>),
     /// The proof that the caller showed is wrong.
     Wrong(Guessed),
 }

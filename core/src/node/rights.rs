@@ -13,14 +13,15 @@ use super::input::{Admin, Ask, Query, Request, Watched};
 use super::output::{Failure, Reply};
 use super::request::Stop;
 use crate::config::{
-    Change, Enforcement, Identity, Principal, Reach, Unauthenticated, User, Verb, service_of,
+    Change, Enforcement, Identity, Principal, Reach, Unauthenticated, User, Verb, check_zone_name,
+    service_of,
 };
 use crate::ids::ZoneId;
 use crate::machine::Found;
-use crate::machine::answer::{Answer, Refusal};
-use crate::machine::key::{Key, private_names};
+use crate::machine::answer::Refusal;
+use crate::machine::key::Key;
 use crate::machine::schema::schema;
-use crate::query::{DryRun, LockView, Scope};
+use crate::query::{LockView, Scope};
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -35,6 +36,7 @@ mod audited;
 mod fast;
 mod forbidden;
 mod sight;
+mod unknown;
 mod waiting;
 
 const NO_SERVICE: &str = "only users with an API key or a certificate act on behalf of others";
@@ -96,10 +98,7 @@ fn need(ask: &Ask) -> RequiredRight<'_> {
             RequiredRight::Everything(Verb::Admin)
         }
         Ask::Read(query) | Ask::Stale(query) => right_for_query(query),
-        Ask::Watch(watch) => match &watch.what {
-            Watched::Locks(query) => need_of_scope(&query.of),
-            Watched::Position { ticket, .. } => with(Verb::Read, [], [Found::Ticket(*ticket)]),
-        },
+        Ask::Watch(watch) => need_of_watch(&watch.what),
         Ask::Explain { ask, .. } | Ask::Elsewhere { ask, .. } => need(ask),
         // A session is proved by its secret.
         Ask::Resume { .. } | Ask::Servers | Ask::Me => RequiredRight::Identity,
@@ -120,6 +119,13 @@ fn right_for_query(query: &Query) -> RequiredRight<'_> {
         Query::SessionContents { .. } => RequiredRight::Identity,
         // Made by servers for a request that has passed this check already.
         Query::Explain(_) => RequiredRight::Everything(Verb::Admin),
+    }
+}
+
+fn need_of_watch(what: &Watched) -> RequiredRight<'_> {
+    match what {
+        Watched::Locks(query) => need_of_scope(&query.of),
+        Watched::Position { ticket, .. } => with(Verb::Read, [], [Found::Ticket(*ticket)]),
     }
 }
 
@@ -218,6 +224,10 @@ impl Node {
         if request.on_behalf_of.is_some() && !is_of_users {
             return Err(Failure::Invalid(NO_SERVICE).into());
         }
+        // No zone has such a name, and it must not get into messages.
+        if matches!(&request.ask, Ask::Elsewhere { zone, .. } if check_zone_name(zone).is_err()) {
+            return Err(Failure::NoSuchZone.into());
+        }
         let (name, is_done) = match user {
             User::Named(name) => (name, may_be_waived && enforcement != Enforcement::On),
             User::Local if enforcement == Enforcement::Warn => ("anonymous", true),
@@ -231,7 +241,7 @@ impl Node {
         let zone = self.machine.shared().zones().get(&request.zone);
         let (finding, result) = match judged {
             Ok(()) if !is_done && self.may_come((&name, request.zone), &request.ask) => {
-                return Err(Failure::NoQuorum.into());
+                return Err(Stop::UnknownNumber(Box::new(request.clone())));
             }
             Ok(()) => {
                 let zone = zone.map_or("", |zone| &zone.name);
@@ -310,8 +320,10 @@ impl Node {
             RequiredRight::Locks { verb, named, found } => (verb, named, found),
         };
         let reach = shared.rights().reach(decided_as(user, ask), verb, zone);
-        let is_barred =
-            |key: &&Key| !reach.has(key.as_bytes()) || self.is_private(user, (key, &reach), ask);
+        let is_barred = |key: &&Key| {
+            !reach.has(key.as_bytes())
+                || ask.inner().is_counted() && key.is_private_for(user, shared.rights(), &reach)
+        };
         if let Some(key) = named.into_iter().find(is_barred) {
             return no(verb, DeniedTarget::Lock(key.clone()), None);
         }
@@ -321,33 +333,44 @@ impl Node {
         let Some(zone) = zone.filter(|_| !reach.has_all()) else {
             return Ok(());
         };
-        let is_meant = |lock: &[u8]| reach.has(lock);
-        let other = found.into_iter().find_map(|found| {
-            let lock = self.machine.lock_besides(zone, found, is_meant)?;
-            let is_known = self.knows((identity, zone), found, ask);
-            is_known.then_some((found, lock))
-        });
-        let Some((found, lock)) = other else {
-            return Ok(());
-        };
-        let sees = shared.rights().reach(user, Verb::Read, Some(zone));
-        if sees.has(lock.as_bytes()) {
-            return no(verb, DeniedTarget::Lock(lock), None);
+        match self.beyond_reach((user, identity), (zone, &reach), found, ask) {
+            Some((target, said)) => no(verb, target, said),
+            None => Ok(()),
         }
-        no(
-            verb,
-            DeniedTarget::OtherLock,
-            self.as_if_unknown(found, ask),
-        )
     }
 
-    /// Whether a request begins something under a reserved name that is not for this user. Such names
-    /// are for admins, and for users with a rule that names them.
-    fn is_private(&self, user: &str, (key, reach): (&Key, &Reach<'_>), ask: &Ask) -> bool {
+    /// What a request would affect outside of `reach`, by the claims and sessions that it names. With
+    /// it comes the answer for a user who may not know of that.
+    fn beyond_reach(
+        &self,
+        (user, identity): (&str, &Identity),
+        (zone, reach): (ZoneId, &Reach<'_>),
+        found: Vec<Found>,
+        ask: &Ask,
+    ) -> Option<(DeniedTarget, Option<Reply>)> {
+        let is_meant = |lock: &[u8]| reach.has(lock);
+        let (found, lock) = found.into_iter().find_map(|found| {
+            let lock = self.machine.lock_besides(zone, found, is_meant);
+            let is_beyond = lock.is_some() || self.is_idle_session(zone, found);
+            (is_beyond && self.knows((identity, zone), found, ask)).then_some((found, lock))
+        })?;
         let rights = self.machine.shared().rights();
-        private_names(key.as_bytes()).any(|name| !reach.names(key.as_bytes(), name))
-            && ask.inner().is_counted()
-            && !rights.reach(user, Verb::Admin, None).has_all()
+        let sees = rights.reach(user, Verb::Read, Some(zone));
+        Some(match lock {
+            Some(lock) if sees.has(lock.as_bytes()) => (DeniedTarget::Lock(lock), None),
+            None if sees.has_all() => (DeniedTarget::OtherLock, None),
+            Some(_) | None => (DeniedTarget::OtherLock, self.as_if_unknown(found, ask)),
+        })
+    }
+
+    /// Whether this is a session that has no lock and waits for none. Only a right for all locks
+    /// covers it.
+    fn is_idle_session(&self, zone: ZoneId, found: Found) -> bool {
+        let Found::Session(id) = found else {
+            return false;
+        };
+        self.machine.lock_besides(zone, found, |_| false).is_none()
+            && (self.machine.session_view(zone, id, self.machine.stamp())).is_some()
     }
 
     /// The right that a request of this user needs. Users may cancel their own claims without any
@@ -358,6 +381,12 @@ impl Node {
         zone: Option<ZoneId>,
         ask: &'a Ask,
     ) -> RequiredRight<'a> {
+        if let Ask::Admin(Admin::Configure(configure)) = ask.inner()
+            && let Change::Role { node, .. } = configure.change
+            && self.machine.shared().awaits_approval(node)
+        {
+            return RequiredRight::Secret; // below level 3 this admits the server
+        }
         let mut need = need(ask);
         let (Ask::Cancel { ticket }, Some(zone)) = (ask.inner(), zone) else {
             return need;
@@ -398,55 +427,6 @@ impl Node {
         };
         let is_grant = matches!(found, Found::Grant(_));
         (!is_grant || is_of_named()) && self.plan(by, ask.clone()).is_ok()
-    }
-
-    /// Whether a request is about another client's claim, session or grant that this server may not
-    /// know yet, so that it cannot tell the locks. This excludes requests with a proof, which do
-    /// not depend on a number that others could guess.
-    fn may_come(&self, (user, zone): (&str, ZoneId), ask: &Ask) -> bool {
-        let RequiredRight::Locks { verb, found, .. } = need(ask) else {
-            return false;
-        };
-        let is_numbered = |found: &Found| match verb {
-            Verb::Read => false, // the answer itself omits hidden locks
-            Verb::Lock => matches!(found, Found::Ticket(_)),
-            Verb::Force | Verb::Admin => true,
-        };
-        let rights = self.machine.shared().rights();
-        let mut numbered = found.into_iter().filter(is_numbered);
-        numbered.any(|found| self.machine.may_come(zone, found))
-            && !matches!(ask, Ask::Elsewhere { .. })
-            && !rights.reach(user, verb, Some(zone)).has_all()
-    }
-
-    /// The answer for another client's claim or session on locks that the user may not see. It says
-    /// that there is none.
-    fn as_if_unknown(&self, found: Found, ask: &Ask) -> Option<Reply> {
-        let (slot, stamp) = (self.machine.applied(), self.machine.stamp());
-        let refusal = match (found, ask) {
-            (Found::Ticket(_), ask) if ask.is_query() && !matches!(ask, Ask::Explain { .. }) => {
-                let place = None;
-                return Some(Reply::Position { place, slot, stamp });
-            }
-            (Found::Ticket(_), _) => Refusal::NoSuchTicket,
-            (Found::Session(_), _) => Refusal::NoSuchSession,
-            (Found::HeldBy(_) | Found::Grant(_), _) => return None,
-        };
-        if matches!(ask, Ask::Explain { .. }) {
-            let outcome = DryRun::Fail(refusal);
-            return Some(Reply::DryRun {
-                outcome,
-                slot,
-                stamp,
-            });
-        }
-        Some(Reply::Decided {
-            answer: Answer::Refused(refusal),
-            token: None,
-            item: None,
-            slot,
-            unheard: None,
-        })
     }
 }
 

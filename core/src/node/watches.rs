@@ -9,7 +9,7 @@
 use super::Node;
 use super::input::{Watch, Watched};
 use super::output::{Failure, Reply};
-use crate::config::Identity;
+use crate::config::{Identity, Verb};
 use crate::hash::hash64_after;
 use crate::ids::{Tag, TicketId, ZoneId};
 use crate::limits::{WATCH_LOOKS_MAX, WATCH_MS_MAX, WATCH_PAUSE};
@@ -156,7 +156,10 @@ impl Node {
 
     /// The answer for a watcher if something happened. Otherwise up to where nothing did.
     fn search(&self, by: (&Identity, ZoneId), what: &Watched) -> ControlFlow<Reply, EventId> {
-        let zone = by.1;
+        let (zone, sight) = (by.1, self.reach_of(by, Verb::Read));
+        if let Err(why) = self.check_watcher(by, what, sight.as_ref()) {
+            return Break(Reply::Failed(why));
+        }
         let asked = match what {
             Watched::Locks(query) => query,
             Watched::Position { ticket, position } => {
@@ -170,8 +173,7 @@ impl Node {
                 return Break(self.position_reply(by, *ticket));
             }
         };
-        let sight = self.sight(by);
-        let page = event_page(&self.machine, zone, asked, &sight);
+        let page = event_page(&self.machine, zone, asked, &sight.unwrap_or_default());
         if page.transitions.is_empty() && !page.is_cut {
             return Continue(page.upto);
         }
@@ -256,6 +258,23 @@ impl Node {
                     watching.go_on(upto);
                 }
             }
+        }
+    }
+
+    /// Refuses the watchers that have lost their API key or their right.
+    pub(super) fn reauthorize_watchers(&mut self) {
+        let mut sights = BTreeMap::new();
+        let mut refused = Vec::new();
+        for (tag, watching) in &self.watches.all {
+            let by = watching.by();
+            let sight = sights.entry(by);
+            let sight = sight.or_insert_with(|| self.reach_of(by, Verb::Read));
+            let checked = self.check_watcher(by, &watching.what, sight.as_ref());
+            refused.extend(checked.err().map(|why| (*tag, why)));
+        }
+        for (tag, why) in refused {
+            self.fail(tag, why);
+            self.watches.gone(tag);
         }
     }
 

@@ -12,8 +12,7 @@ use crate::problem::{Answered, Problem};
 use crate::secure::Secure;
 use sha2::{Digest as _, Sha256};
 use std::mem::take;
-use std::time::Duration;
-use tenure_core::config::{Change, ConfigVersion, Member, PlannedRole, Role, Shared};
+use tenure_core::config::{Change, ConfigVersion, Member, Principal, Role, Shared, UsedInvite};
 use tenure_core::ids::{NodeId, Slot};
 use tenure_core::machine::answer::{Answer, Refusal};
 use tenure_core::machine::command::{Client, Configure};
@@ -21,7 +20,8 @@ use tenure_core::node::input::{Admin, Ask};
 use tenure_core::node::output::Failure;
 use tenure_core::time::ClusterTime;
 use tenure_core::values::{self, Invitation, Span};
-use tenure_core::wire::codes;
+use tenure_core::wire::codes::{self, Code};
+use tenure_host::log_refused_credential;
 use tenure_rt::tls::User;
 
 requests! {
@@ -62,7 +62,7 @@ documents! {
         id: u64 = node.get(),
         cluster: String = shared.cluster().to_string(),
         /// Whether an operator must approve the server first.
-        waits: bool = waits(shared, node),
+        waits: bool = shared.awaits_approval(node),
         /// The first configuration of the cluster.
         genesis: String = to_hex(genesis),
         /// The current configuration.
@@ -169,6 +169,21 @@ pub(crate) async fn uninvite(context: Context, fields: Box<Uninvite>) -> Answere
 /// Gives a server the data for its first start. The server has the secret of an invitation, or an
 /// operator has added it.
 pub(crate) async fn join(context: Context, fields: Box<JoinParams>) -> Answered {
+    const WRONG: [Code; 3] = [
+        codes::NOT_INVITED,
+        codes::INVITATION_USED,
+        codes::INVITATION_OVER,
+    ];
+    let from = context.from();
+    answer_join(context, fields).await.inspect_err(|problem| {
+        if WRONG.into_iter().any(|code| problem.is(code)) {
+            let why = format!("an invitation: {}", problem.detail());
+            log_refused_credential(from, &why);
+        }
+    })
+}
+
+async fn answer_join(context: Context, fields: Box<JoinParams>) -> Answered {
     let places = [fields.peer, fields.client, fields.http, fields.location];
     let member = reachable(places)?;
     let state = context.state();
@@ -184,11 +199,19 @@ pub(crate) async fn join(context: Context, fields: Box<JoinParams>) -> Answered 
             if cluster.as_ref().is_some_and(|secure| !is_current(secure)) {
                 return Err(Problem::invitation_over());
             }
-            let (shared, node, slot, now) = let_in(&context.itself(), hash, member).await?;
-            let told = cluster.filter(|_| may_have_the_key(&shared, node, &hash, now));
+            let (shared, used, slot, now) = let_in(&context.itself(), hash, member).await?;
+            let admitted = check_admitted(&shared, used, now);
+            let told = cluster.filter(|_| admitted.is_ok());
+            // A server with the token key may read the configuration without its invitation.
+            if !matches!(
+                context.principal(),
+                Principal::Local | Principal::Server | Principal::Root
+            ) {
+                admitted?;
+            }
             let token_key = told.and_then(|secure| secure.token_key);
             let token_key = token_key.map(|text| text.to_string());
-            (shared, node, slot, token_key)
+            (shared, used.node, slot, token_key)
         }
         // At a port that is open to other machines, the number of a member proves nothing.
         (None, Some(_)) if context.user() == User::Anonymous => {
@@ -208,29 +231,20 @@ pub(crate) async fn join(context: Context, fields: Box<JoinParams>) -> Answered 
     Ok(ok(slot, &body))
 }
 
-/// Whether a server that asked to join still waits for an operator.
-fn waits(shared: &Shared, node: NodeId) -> bool {
-    let next = shared.member(node).and_then(|member| member.next);
-    matches!(next, Some(PlannedRole::Ask(_)))
-}
-
-/// Whether the server that used this invitation may get the token key, which gives access to
-/// everything. An operator must have approved the server if that is required, and the invitation
-/// must not have expired. Otherwise a secret in the history of a shell would be useful for years.
-fn may_have_the_key(shared: &Shared, node: NodeId, hash: &[u8; 32], now: ClusterTime) -> bool {
-    !waits(shared, node) && invitation_ends(shared, hash).any(|end| end > now)
-}
-
-/// When the invitations with this secret expire, as far as the history has them.
-fn invitation_ends(shared: &Shared, hash: &[u8; 32]) -> impl Iterator<Item = ClusterTime> {
-    shared.history().filter_map(move |past| match &past.change {
-        Change::Invite {
-            secret_hash,
-            ttl_ms,
-            ..
-        } if secret_hash == hash => Some(past.stamp.plus(Duration::from_millis(*ttl_ms))),
-        _ => None,
-    })
+/// Checks that the server that used an invitation may get the configuration and the token key, which
+/// gives access to everything. An operator must have approved it if that is required, and the
+/// invitation must not have expired. Otherwise a secret in the history of a shell would be useful
+/// for years.
+fn check_admitted(shared: &Shared, used: UsedInvite, now: ClusterTime) -> Result<(), Problem> {
+    let node = used.node;
+    if used.until <= now {
+        return Err(Problem::invitation_over());
+    }
+    if shared.awaits_approval(node) {
+        let detail = format!("server {node} waits for approval: run tenure member approve {node}");
+        return Err(Problem::new(codes::NOT_READY, detail));
+    }
+    Ok(())
 }
 
 /// The member with this number.
@@ -324,22 +338,15 @@ fn draw_secret(cluster: Option<Secure>) -> Result<String, Problem> {
     })
 }
 
-/// The server that used this invitation, if the history still has that change.
-fn came_by(shared: &Shared, hash: &[u8; 32]) -> Option<(NodeId, String)> {
-    shared.history().rev().find_map(|past| match &past.change {
-        Change::Join {
-            secret_hash,
-            member,
-        } if secret_hash == hash => Some((member.node, member.peer.clone())),
-        _ => None,
-    })
-}
-
-/// Checks that there is a valid invitation with this secret, and otherwise says why not.
-fn check_invited(shared: &Shared, hash: &[u8; 32], now: ClusterTime) -> Result<(), Problem> {
+/// When the valid invitation with this secret expires, or why there is none.
+fn check_invited(
+    shared: &Shared,
+    hash: &[u8; 32],
+    now: ClusterTime,
+) -> Result<ClusterTime, Problem> {
     match shared.invites().iter().find(|it| it.secret_hash == *hash) {
-        Some(invite) if invite.until > now => Ok(()),
-        None if invitation_ends(shared, hash).next().is_none() => {
+        Some(invite) if invite.until > now => Ok(invite.until),
+        None if shared.end_of_past_invite(hash).is_none() => {
             let detail = "there is no invitation with this secret, or it is too old";
             Err(Problem::of_field(codes::NOT_INVITED, "secret", detail))
         }
@@ -377,14 +384,18 @@ async fn let_in(
     context: &Context,
     hash: [u8; 32],
     mut member: Member,
-) -> Result<(Shared, NodeId, Slot, ClusterTime), Problem> {
+) -> Result<(Shared, UsedInvite, Slot, ClusterTime), Problem> {
+    // Below level 3 the configuration may forget this with the join.
+    let mut seen_end = None;
     for _ in 0..JOIN_TRIES {
         let (shared, slot, now) = context.read_config(false).await?;
-        if let Some((node, peer)) = came_by(&shared, &hash) {
-            let known = shared.member(node);
-            let waits = known.is_some_and(|known| known.role == Role::Observer);
-            if waits && peer == member.peer {
-                return Ok((shared, node, slot, now));
+        if let Some(mut used) = shared.used_invite(&hash) {
+            let node = used.node;
+            let is_same =
+                |known: &Member| known.role == Role::Observer && known.peer == member.peer;
+            if shared.member(node).is_some_and(is_same) {
+                used.until = seen_end.unwrap_or(used.until);
+                return Ok((shared, used, slot, now));
             }
             // That may be this server, if it has lost its data since.
             let detail = format!(
@@ -393,7 +404,7 @@ async fn let_in(
             );
             return Err(Problem::of_field(codes::INVITATION_USED, "secret", detail));
         }
-        check_invited(&shared, &hash, now)?;
+        seen_end = Some(check_invited(&shared, &hash, now)?);
         member.node = next_node(&shared);
         let configure = Configure {
             expect: shared.mark().change,

@@ -8,6 +8,7 @@ use axum::http::Method;
 use serde_json::Value;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use tenure_core::limits::CONFIG_HISTORY_MAX;
 use tenure_core::node::Secrets;
 use tenure_rt::net::{Dialer, Listener, OnLoopback, Stream};
 use tenure_rt::spawn;
@@ -159,10 +160,7 @@ fn the_token_key_is_told_only_to_a_server_that_was_let_in_and_not_for_ever() {
             (secret, joined)
         };
         let (_, waits) = join(&[("approve", "true")], "127.0.0.1:9602").await;
-        assert_eq!(
-            (&waits["waits"], &waits["token_key"]),
-            (&true.into(), &Value::Null)
-        );
+        assert_eq!(waits["code"], "not-ready", "{waits}");
 
         let brief = [("role", "observer"), ("ttl", "1s")];
         let (secret, joined) = join(&brief, "127.0.0.1:9612").await;
@@ -172,11 +170,49 @@ fn the_token_key_is_told_only_to_a_server_that_was_let_in_and_not_for_ever() {
             let (status, again) = server
                 .says(&server.stranger, &post("/v1/members:join", &form))
                 .await;
-            assert_eq!(status, 200, "{again}");
             if again["token_key"].is_null() {
+                assert_eq!((status, &again["code"]), (410, &"invitation-over".into()));
                 break;
             }
         }
+    });
+}
+
+#[test]
+fn only_an_approval_admits_a_server_however_many_changes_come_between() {
+    test(async {
+        let world = World::real().await;
+        let server = Server::start(&world).await;
+        let as_root = async |path: &str, form: &[(&str, &str)]| {
+            server.says(&server.root, &post(path, form)).await
+        };
+        let fill_history = async || {
+            for _ in 0..CONFIG_HISTORY_MAX {
+                let set = world.ask(Method::PATCH, "/v1/config?members_min=0", &[], "");
+                assert_eq!(set.await.status, 200);
+            }
+        };
+        let (_, admin) = as_root("/v1/users", &[("user", "ann"), ("right", "admin")]).await;
+        let (_, invited) = as_root("/v1/members:invite", &[("approve", "true")]).await;
+        let secret = invited["secret"].as_str().expect("it is invited");
+        let form = [("secret", secret), ("peer", "127.0.0.1:9602")];
+        let ask = post("/v1/members:join", &form);
+        let join = async || server.says(&server.stranger, &ask).await;
+        fill_history().await;
+        assert_eq!(join().await.0, 503);
+        for role in ["voter", "observer"] {
+            let form = [("role", role)];
+            let by_admin = Ask {
+                api_key: admin["api_key"].as_str(),
+                ..post("/v1/members/2:role", &form)
+            };
+            assert_eq!(server.says(&server.stranger, &by_admin).await.0, 403);
+            assert_eq!(as_root("/v1/members/2:role", &form).await.0, 409);
+        }
+        fill_history().await;
+        assert_eq!(join().await.0, 503);
+        assert_eq!(as_root("/v1/members/2:approve", &[]).await.0, 200);
+        assert_eq!(join().await.1["token_key"], TOKEN_KEY);
     });
 }
 

@@ -17,6 +17,12 @@ impl ApiKeyRecord {
 }
 
 impl Rights {
+    /// When the next API key expires after `now`.
+    pub(crate) fn next_key_expiry(&self, now: ClusterTime) -> Option<ClusterTime> {
+        let ends = self.keys.iter().map(|key| key.until);
+        ends.filter(|until| *until > now).min()
+    }
+
     /// The API keys that are valid and in use. It omits keys whose user has a newer one that lasts
     /// longer, since clients are to use that.
     pub fn keys_in_use(&self, now: ClusterTime) -> Vec<&ApiKeyRecord> {

@@ -112,5 +112,6 @@ pub(in crate::machine) const fn unfit(why: ChangeConflict) -> u8 {
         ChangeConflict::NoSuchRule => 15,
         ChangeConflict::NoSuchUser => 16,
         ChangeConflict::Full => 17,
+        ChangeConflict::AwaitsApproval => 18,
     }
 }

@@ -1,13 +1,20 @@
 //! Parses the lock patterns of access rules: `*`, `deploy/*`, `deploy/prod`, `{env="prod"}`,
 //! `{env="prod", *}`.
 
-use super::{Key, KeyError, path_prefix, text};
-use crate::config::Locks;
+use super::{Key, KeyError, KeyKind, QUEUE_NAME, path_prefix, private_names, text};
+use crate::config::{Locks, Reach, Rights, Verb};
+use crate::limits::LOCK_PATTERN_BYTES_MAX;
+use crate::pairs::RawPair;
 use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 use bytes::Bytes;
 
+/// The word that stands for a pattern in the manual and in messages.
+const PLACEHOLDER: &str = "LOCKS";
+
 /// Parses a pattern. A `*` at the end stands for the rest of a path, and a single `*` for all
-/// locks. After pairs it stands for any further pairs. A path with another `*` must be in quotes.
+/// locks. After pairs it stands for any further pairs. A path with another `*` must be in quotes,
+/// and the `*` for its rest follows them.
 ///
 /// # Errors
 ///
@@ -15,6 +22,17 @@ use bytes::Bytes;
 pub fn locks_named(text: &str) -> Result<Locks, KeyError> {
     if text == "*" {
         return Ok(Locks::All);
+    }
+    if text == PLACEHOLDER {
+        let expected = "the locks in place of the word LOCKS, such as deploy/*";
+        return Err(KeyError::Text {
+            offset: 0,
+            expected,
+        });
+    }
+    if let Some(quoted) = text.strip_suffix('*').filter(|_| text.starts_with('"')) {
+        let path = Key::from_text(quoted)?.path().unwrap_or_default();
+        return Ok(Locks::Under(path_prefix(&path).into()));
     }
     if let Some(pairs) = before_star(text) {
         return Ok(Locks::With(Key::from_pair_list(pairs)?.as_bytes().into()));
@@ -50,7 +68,7 @@ pub fn locks_text(locks: &Locks) -> String {
         Locks::Under(beginning) => {
             // With an end mark this is the canonical form of a path.
             let path = key(&[beginning, &[0][..]].concat()).and_then(|key| key.path());
-            path.unwrap_or_else(|| odd(beginning)) + "*"
+            path.map_or_else(|| odd(beginning), |path| path_text(&path)) + "*"
         }
         Locks::With(pairs) => {
             let text = key(pairs).map_or_else(|| odd(pairs), |key| key.to_string());
@@ -58,18 +76,72 @@ pub fn locks_text(locks: &Locks) -> String {
         }
         Locks::One(one) => key(one).map_or_else(
             || odd(one),
-            |key| match key.path() {
-                Some(path) if path.contains('*') => text::Quoted(&path).to_string(),
-                Some(_) | None => key.to_string(),
+            |key| {
+                key.path()
+                    .map_or_else(|| key.to_string(), |path| path_text(&path))
             },
         ),
+    }
+}
+
+/// A path in a pattern. It is in quotes if it would mean something else without them, or could
+/// disturb a terminal.
+fn path_text(path: &str) -> String {
+    let needs_quotes = path.starts_with(['{', '"'])
+        || path.contains(|letter: char| letter == '*' || letter.is_control())
+        || path.trim() != path
+        || path == PLACEHOLDER;
+    match needs_quotes {
+        true => text::Quoted(path).to_string(),
+        false => path.into(),
+    }
+}
+
+impl Key {
+    /// Whether this lock has a reserved name that is not for a user whose rights have this `reach`.
+    /// Such names are for admins, and for users with a rule that names them.
+    pub fn is_private_for(&self, user: &str, rights: &Rights, reach: &Reach<'_>) -> bool {
+        private_names(&self.0).any(|name| !reach.names(&self.0, name))
+            && !rights.reach(user, Verb::Admin, None).has_all()
+    }
+
+    /// The narrowest pattern with which a user can take this lock, and keep what it gets.
+    pub(crate) fn narrowest_pattern(&self) -> Locks {
+        // A worker gets the lock of a channel, whose pairs it cannot know.
+        let is_worker = self.kind() == KeyKind::Workers;
+        if !is_worker && self.0.len() <= LOCK_PATTERN_BYTES_MAX {
+            return Locks::One(self.as_bytes().into());
+        }
+        if let Some(mut path) = self.path() {
+            while path_prefix(&path).len() > LOCK_PATTERN_BYTES_MAX {
+                path.pop();
+            }
+            return Locks::Under(path_prefix(&path).into());
+        }
+        let mut named: Vec<&[u8]> = private_names(&self.0).collect();
+        named.push(QUEUE_NAME.as_bytes());
+        let is_needed = |pair: &RawPair<'_>| named.contains(&pair.name);
+        let needed = RawPair::all(&self.0).filter(is_needed).map(RawPair::size);
+        let mut room = LOCK_PATTERN_BYTES_MAX.saturating_sub(needed.sum());
+        let mut pairs = Vec::new();
+        for pair in RawPair::all(&self.0) {
+            if is_needed(&pair) {
+                pair.write(&mut pairs);
+            } else if !is_worker && pair.size() <= room {
+                room -= pair.size();
+                pair.write(&mut pairs);
+            }
+        }
+        match pairs.is_empty() {
+            true => Locks::All,
+            false => Locks::With(pairs),
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use alloc::format;
     use proptest::prelude::*;
 
     fn has(pattern: &str, lock: &str) -> bool {
@@ -98,19 +170,21 @@ mod tests {
         assert!(has("*", "{env=\"prod\"}") && !has("e*", "{env=\"prod\"}"));
         assert!(has("{ env = \"prod\" }", "{env=\"prod\"}"));
         assert!(has("\"a*\"", "a*") && !has("\"a*\"", "ab"));
-        for bad in ["", "a*b", "a**", "{", "{env=*}"] {
+        for bad in ["", "a*b", "a**", "{", "{env=*}", "LOCKS"] {
             assert!(locks_named(bad).is_err(), "{bad}");
         }
     }
 
     proptest! {
         #[test]
-        fn what_is_written_is_read(path in "[a-c/*\0\"{é]{1,6}", is_one in any::<bool>()) {
+        fn what_is_written_is_read(path in "[a-c/*\0\"{é \n]{1,6}|LOCKS", is_one in any::<bool>()) {
             let locks = match is_one {
                 true => Locks::One(Key::from_path(&path).unwrap().as_bytes().into()),
-                false => Locks::Under(path_prefix(&format!("x{}", path.replace('*', ""))).into()),
+                false => Locks::Under(path_prefix(&path).into()),
             };
-            prop_assert_eq!(locks_named(&locks_text(&locks)), Ok(locks));
+            let text = locks_text(&locks);
+            prop_assert!(!text.contains(char::is_control));
+            prop_assert_eq!(locks_named(text.trim()), Ok(locks));
         }
     }
 }

@@ -62,6 +62,12 @@ impl PendingCommands {
         )
     }
 
+    /// Whether the callers of this ticket convert a grant.
+    pub(in crate::node) fn converts(&self, ticket: TicketId) -> bool {
+        let waiters = self.tickets.get(&ticket);
+        waiters.is_some_and(|waiters| waiters.converts)
+    }
+
     /// Whether a caller with this identity waits for the ticket at this server.
     pub(in crate::node) fn has_caller(&self, ticket: TicketId, identity: &Identity) -> bool {
         let waiters = self.tickets.get(&ticket);

@@ -13,8 +13,7 @@ fn send(reads: &mut Reads, nonce: u64, ms: u64) {
             conn: 1,
             request: nonce,
         },
-        by: Default::default(),
-        query: Query::Config,
+        question: Question::Query(Default::default(), Query::Config),
         born: at(0),
     };
     let batch = Batch {

@@ -1,11 +1,14 @@
 //! The refusal for a client without the right. It names the user, the operation, and the command
 //! that gives the right.
 
-use crate::config::{Locks, Verb, command, service_of};
+use crate::config::{Verb, command, service_of};
 use crate::machine::key::{Key, locks_text};
 use alloc::format;
 use alloc::string::{String, ToString};
 use core::fmt;
+
+/// The advice names all locks where this server cannot tell which ones the user needs.
+const FEWER: &str = " (a right for fewer locks than `*` may be enough)";
 
 /// A user without the right for a request.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -43,17 +46,16 @@ impl fmt::Display for Forbidden {
         let is_served = *verb == Verb::Lock && service_of(user) != user;
         let limit = if is_served { " --max-locks N" } else { "" };
         let may_not = |what: &str| format!("may not {name} {what} in zone {zone}");
-        let any_locks = format!("{name} LOCKS");
+        let any_locks = format!("{name} *");
         let (problem, right, zone) = match &self.target {
             DeniedTarget::Lock(key) => {
-                // In a right, a `*` outside of quotes would stand for many locks.
-                let lock = locks_text(&Locks::One(key.as_bytes().into()));
+                let lock = locks_text(&key.narrowest_pattern());
                 (may_not(&key.to_string()), format!("{name} {lock}"), zone)
             }
-            DeniedTarget::AnyLock => (may_not("any lock"), any_locks, zone),
+            DeniedTarget::AnyLock => (may_not("any lock") + FEWER, any_locks, zone),
             DeniedTarget::OtherLock => {
                 let what = "all locks of this claim or session";
-                (may_not(what), any_locks, zone)
+                (may_not(what) + FEWER, any_locks, zone)
             }
             DeniedTarget::Cluster if *verb == Verb::Admin => {
                 ("is not an admin".into(), "admin".into(), "default")

@@ -1,13 +1,16 @@
 //! The user that a client is, and what it may see.
 
+use super::{DeniedTarget, Forbidden, RequiredRight, need_of_watch, right_for_query};
 use crate::config::{
     Enforcement, Identity, Locks, Principal, Reach, Right, Unauthenticated, User, UserQuota, Verb,
 };
 use crate::ids::{TicketId, ZoneId};
 use crate::machine::Found;
 use crate::node::Node;
+use crate::node::input::{Query, Watched};
 use crate::node::output::{Failure, Reply};
 use crate::time::ClusterTime;
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 impl Node {
@@ -33,8 +36,66 @@ impl Node {
         self.reach_of(by, Verb::Read).unwrap_or_default()
     }
 
+    /// Like [`Self::sight`], for a query that has waited since its rights were checked. A client that
+    /// has lost them is refused: an empty answer would say that there is nothing.
+    pub(in crate::node) fn sight_for_query(
+        &self,
+        by: (&Identity, ZoneId),
+        query: &Query,
+    ) -> Result<Reach<'_>, Failure> {
+        let sight = self.reach_of(by, Verb::Read);
+        self.check_sight(by, &right_for_query(query), sight.as_ref())?;
+        Ok(sight.unwrap_or_default())
+    }
+
+    /// The same check for a watcher with this `sight`.
+    pub(in crate::node) fn check_watcher(
+        &self,
+        by: (&Identity, ZoneId),
+        what: &Watched,
+        sight: Result<&Reach<'_>, &Unauthenticated>,
+    ) -> Result<(), Failure> {
+        self.check_sight(by, &need_of_watch(what), sight)
+    }
+
+    fn check_sight(
+        &self,
+        by: (&Identity, ZoneId),
+        need: &RequiredRight<'_>,
+        sight: Result<&Reach<'_>, &Unauthenticated>,
+    ) -> Result<(), Failure> {
+        let sight = sight.map_err(|why| Failure::Unauthenticated(*why))?;
+        let RequiredRight::Locks { named, .. } = need else {
+            return Ok(());
+        };
+        let target = match named.iter().find(|key| !sight.has(key.as_bytes())) {
+            Some(key) => DeniedTarget::Lock((*key).clone()),
+            None if sight.is_empty() => DeniedTarget::AnyLock,
+            None => return Ok(()),
+        };
+        Err(self.forbidden(by, Verb::Read, target))
+    }
+
+    /// The refusal for a client that lacks a right.
+    pub(super) fn forbidden(
+        &self,
+        (identity, zone): (&Identity, ZoneId),
+        verb: Verb,
+        target: DeniedTarget,
+    ) -> Failure {
+        match self.user(identity.principal) {
+            Err(why) => Failure::Unauthenticated(why),
+            Ok(user) => Failure::Forbidden(Box::new(Forbidden {
+                user: identity.name(user.name()).into_owned(),
+                verb,
+                target,
+                zone: self.name_of(zone),
+            })),
+        }
+    }
+
     /// The locks of a zone on which a client may do `verb` at the moment.
-    pub(super) fn reach_of(
+    pub(in crate::node) fn reach_of(
         &self,
         (identity, zone): (&Identity, ZoneId),
         verb: Verb,

@@ -1,6 +1,6 @@
 //! Checks again whether callers may have their locks, when rights have changed since the first check.
 
-use super::{DeniedTarget, Forbidden};
+use super::DeniedTarget;
 use crate::config::{Identity, Reach, Unauthenticated, Verb};
 use crate::ids::ZoneId;
 use crate::machine::Found;
@@ -8,7 +8,7 @@ use crate::machine::answer::{Answer, Event, Refusal};
 use crate::node::output::Failure;
 
 use crate::node::{Node, Proofs, Secrets};
-use alloc::boxed::Box;
+use crate::time::ClusterTime;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -29,14 +29,32 @@ impl Node {
         self.reauthorize_waiters();
     }
 
+    /// Refuses the callers that wait with an API key which has expired. No entry marks that moment.
+    pub(in crate::node) fn dismiss_expired_keys(&mut self) {
+        if self.next_key_expiry <= self.agreed_time() {
+            self.reauthorize_waiters();
+        }
+    }
+
     /// After a change of rights, refuses callers that may no longer have the locks for which they
-    /// wait. Their claims are handled as if the callers had disconnected.
+    /// wait, or see those that they watch. Their claims are handled as if the callers had
+    /// disconnected.
     pub(in crate::node) fn reauthorize_waiters(&mut self) {
+        let rights = self.machine.shared().rights();
+        let next = rights.next_key_expiry(self.agreed_time());
+        self.next_key_expiry = next.unwrap_or(ClusterTime::MAX);
+        self.reauthorize_watchers();
         let mut reaches = BTreeMap::new();
         let mut barred = Vec::new();
         for (tag, by, ticket) in self.pending.callers() {
             let reach = reaches.entry(by);
             let reach = reach.or_insert_with(|| self.reach_of(by, Verb::Lock));
+            // A conversion replaces the token of a holder, which needs the new one to release the lock.
+            if matches!(reach, Err(Unauthenticated::Expired { .. }))
+                && self.pending.converts(ticket)
+            {
+                continue;
+            }
             let why = self.bars(by, Found::Ticket(ticket), reach);
             // A refusal says that nothing was changed, so a claim that may still be granted gets none.
             // A confirm of this server may be on its way to the log.
@@ -90,12 +108,6 @@ impl Node {
         };
         let is_meant = |lock: &[u8]| reach.has(lock);
         let lock = self.machine.lock_besides(zone, found, is_meant)?;
-        let user = self.user(identity.principal).ok()?;
-        Some(Failure::Forbidden(Box::new(Forbidden {
-            user: identity.name(user.name()).into_owned(),
-            verb: Verb::Lock,
-            target: DeniedTarget::Lock(lock),
-            zone: self.name_of(zone),
-        })))
+        Some(self.forbidden((identity, zone), Verb::Lock, DeniedTarget::Lock(lock)))
     }
 }

@@ -12,8 +12,10 @@ use crate::node::output::Finding;
 use crate::query::{EventQuery, Listing, Scope, SessionQuery, TicketQuery};
 use alloc::boxed::Box;
 
+mod advice;
 mod audited;
 mod cut_off;
+mod ended;
 mod guesses;
 mod logged;
 mod quota;
@@ -525,13 +527,7 @@ fn a_right_that_is_taken_back_counts_at_once() {
         }
     ));
     world.run(MS * 1_100);
-    let Some(Reply::Events { page, .. }) = world.reply(watched) else {
-        panic!("{:?}", world.reply(watched));
-    };
-    assert!(
-        page.transitions.is_empty(),
-        "it heard nothing of the release"
-    );
+    assert!(world.reply(watched).is_some_and(is_forbidden));
     configure(&mut world, Change::RemoveUser(user));
     let gone = ask_as(&mut world, "lock", Ask::Servers);
     assert!(matches!(gone, Reply::Failed(Failure::Unauthenticated(_))));

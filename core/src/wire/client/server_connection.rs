@@ -294,6 +294,10 @@ impl ServerConnection {
     }
 
     fn ask(&mut self, config: &Config, execute: u16, to: To) -> Result<Asked, RegisterError> {
+        if execute == n::AUTHENTICATE {
+            // If the API key cannot be read, the connection must not go on as it was.
+            (self.principal, self.is_known) = (Principal::Key(KeyHash::default()), false);
+        }
         let hides = self.principal != Principal::Local;
         let mut request = requests::read(self.registers(), config.shared(), execute, hides)?;
         if self.open.len() >= REQUESTS_MAX {
@@ -305,7 +309,6 @@ impl ServerConnection {
             let key = self.registers().text(n::PASSWORD);
             let key = key.ok_or(registers::missing(n::PASSWORD))?;
             self.principal = Principal::Key(KeyHash::of(&key));
-            self.is_known = false;
         }
         request.principal = self.principal;
         let (number, session) = (self.next, Field::get(self.registers(), n::SESSION_ID)?);

@@ -3,6 +3,7 @@
 use super::*;
 use crate::ids::{RequestId, RequestSeq};
 use crate::query::Order;
+use core::mem::discriminant;
 
 const HIDDEN: &str = "billing/7";
 
@@ -47,6 +48,35 @@ fn a_user_learns_nothing_of_a_claim_that_comes_after_the_query() {
     assert!(matches!(known, Reply::Position { place: Some(_), .. }));
 }
 
+fn refusal(reply: Reply) -> Refusal {
+    match reply {
+        Reply::Decided {
+            answer: Answer::Refused(refusal),
+            ..
+        } => refusal,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn only_a_right_for_all_locks_ends_a_session_without_locks() {
+    let mut world = world();
+    let session = waiting::open(&mut world, "lock", false);
+    let kill = || {
+        let cause = cause();
+        Ask::Kill(Kill { session, cause })
+    };
+    let hidden = refusal(ask_as(&mut world, "force", kill()));
+    assert_eq!(hidden, Refusal::NoSuchSession);
+    add_user(&mut world, "force", right(Verb::Read, "*", Some(0)));
+    assert!(is_forbidden(&ask_as(&mut world, "force", kill())));
+    add_user(&mut world, "force", right(Verb::Force, "*", Some(0)));
+    let Reply::Decided { answer, .. } = ask_as(&mut world, "force", kill()) else {
+        panic!("the log answers");
+    };
+    assert!(matches!(answer, Answer::Killed { .. }), "{answer:?}");
+}
+
 #[test]
 fn what_is_not_there_yet_is_not_taken_from_others() {
     let mut world = world();
@@ -72,12 +102,17 @@ fn what_is_not_there_yet_is_not_taken_from_others() {
         [("lock", &cancel), ("force", &kill), ("force", &force)];
     for (user, ask) in asks {
         let ask = ask(coming(&world).next().unwrap());
-        let reply = ask_as(&mut world, user, ask.clone());
-        assert_eq!(reply, Reply::Failed(Failure::NoQuorum), "{ask:?}");
-        // Users who may see all locks get the normal answer.
+        let applied = world.nodes[&1].view().applied;
+        let refused = refusal(ask_as(&mut world, user, ask.clone()));
+        assert_eq!(
+            world.nodes[&1].view().applied,
+            applied,
+            "it is not proposed"
+        );
+        // Users who may see all locks get the same answer from the log.
         for user in ["admin", ""] {
-            let reply = ask_as(&mut world, user, ask.clone());
-            assert!(matches!(reply, Reply::Decided { .. }), "{ask:?}: {reply:?}");
+            let usual = refusal(ask_as(&mut world, user, ask.clone()));
+            assert_eq!(discriminant(&refused), discriminant(&usual), "{ask:?}");
         }
     }
 }

@@ -9,7 +9,7 @@ use alloc::format;
 const WAIT_MS: u64 = 60_000;
 pub(super) const LOCK: &str = "deploy/prod";
 
-fn open(world: &mut World, user: &str, threads: bool) -> SessionId {
+pub(super) fn open(world: &mut World, user: &str, threads: bool) -> SessionId {
     let open = Ask::OpenSession {
         ttl_ms: WAIT_MS,
         identifier: Bytes::new(),
@@ -305,11 +305,11 @@ fn a_user_whose_api_key_expires_while_it_waits_gets_no_lock() {
         ask_as(&mut world, "", Ask::release(held));
         world.run(MS * 1_000);
         let reply = world.reply(waiting[0]);
-        if client == Client::None {
+        if client.session().is_none() {
             let is_refused = matches!(reply, Some(Reply::Failed(Failure::Unauthenticated(_))));
             assert!(is_refused && is_free(&world), "{reply:?}");
         } else {
-            // Another server may have told a client that has a key or a session: its lock ends by itself.
+            // The claim of a session stays, and its lock ends with the session.
             assert_eq!(reply, Some(&Reply::Failed(Failure::Unknown)));
         }
         world.run(MS * 120_000);

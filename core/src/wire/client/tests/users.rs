@@ -71,6 +71,18 @@ pub(super) fn answers() -> Vec<(&'static str, Bytes)> {
 }
 
 #[test]
+fn what_follows_an_unreadable_api_key_is_asked_with_an_unknown_one() {
+    let (mut server, mut without_key) = (server(), BytesMut::new());
+    put_execute(&mut without_key, numbers::AUTHENTICATE);
+    assert!(read(&mut server, &without_key).0.is_empty());
+    let mut next = BytesMut::new();
+    ClientConnection::default().ask(ID, &Client::None, &Ask::Servers, &mut next);
+    let (asked, _) = read(&mut server, &next);
+    let unknown = Principal::Key(KeyHash::default());
+    assert_eq!(asked[0].request.principal, unknown);
+}
+
+#[test]
 fn what_follows_an_api_key_is_asked_as_its_user() {
     let (mut server, mut said) = (server(), BytesMut::new());
     let mut caller = ClientConnection::default();
