@@ -14,6 +14,8 @@ use tenure_tests::binary::tenure;
 use tenure_tests::files::{Access, Files, Refused};
 use tenure_tests::members::{PATIENCE, wait_until};
 
+mod strangers;
+
 impl Cluster {
     /// Runs a command as an operator, which must succeed. Returns its output.
     fn change(&self, words: &[&str]) -> String {
@@ -67,12 +69,14 @@ fn the_command_in_a_refusal_allows_the_request() {
     let admin = cluster.api_key(&["user", "add", "ann", "--admin"]);
     let key = cluster.api_key(&["user", "add", "ci job"]);
     cluster.change(&["zone", "prod", "locks=10"]);
-    let requests: [&[&str]; 8] = [
+    let requests: [&[&str]; 10] = [
         &["acquire", "billing/7"],
         &["acquire", "billing/7", "--zone", "prod"],
         &["acquire", "ann's $file"],
         &["acquire", "{env=\"prod\", shard=5u8}"],
         &["acquire", "stars/*"],
+        &["acquire", "\" spaces \""],
+        &["acquire", "{_team=\"db\"}"],
         &["show", "other"],
         &["config", "show"],
         &["zone", "prod", "locks=20"],
@@ -87,6 +91,38 @@ fn the_command_in_a_refusal_allows_the_request() {
         );
         cluster.follow(&text(&refused.stderr), &admin);
         assert_done(&cluster.run_as(&key, words));
+    }
+}
+
+#[test]
+fn a_worker_can_renew_with_the_right_that_its_refusal_names() {
+    let cluster = Cluster::start(1);
+    let admin = cluster.api_key(&["user", "add", "ann", "--admin"]);
+    let key = cluster.api_key(&["user", "add", "worker"]);
+    cluster.change(&["push", "mails", "to=\"ann\"", "--data", "hello"]);
+    let work = || cluster.run_as(&key, &["work", "mails", "--once", "--", "true"]);
+    cluster.follow(&text(&work().stderr), &admin);
+    assert_done(&work());
+    // A renewal needs the right for the item's channel.
+    let channel = "{_queue=\"mails\", to=\"ann\"}";
+    cluster.change(&["explain", channel, "--as", "worker"]);
+}
+
+#[test]
+fn explain_decides_about_reserved_names_as_the_servers_do() {
+    let cluster = Cluster::start(1);
+    let users: [(&str, &[&str]); 3] = [
+        ("all", &["--allow", "lock *"]),
+        ("named", &["--allow", "lock {_team=\"db\", *}"]),
+        ("ann", &["--admin"]),
+    ];
+    for (user, right) in users {
+        let key = cluster.api_key(&[&["user", "add", user], right].concat());
+        let lock = format!("{{_team=\"db\", of=\"{user}\"}}");
+        let explained = cluster.operate(&["explain", &lock, "--as", user]);
+        let done = cluster.run_as(&key, &["acquire", &lock]);
+        let allowed = [explained, done].map(|output| output.status.success());
+        assert_eq!(allowed, [user != "all"; 2], "{user}");
     }
 }
 

@@ -70,7 +70,8 @@ fn as_root(root: &Path) -> Result<Access, Exit> {
 }
 
 fn as_user(said: &[String]) -> Result<Access, Exit> {
-    let given = std::env::var(API_KEY).ok();
+    // A value that is not text counts as a wrong key, and not as none.
+    let given = std::env::var_os(API_KEY).map(|key| key.to_string_lossy().into_owned());
     let given = given.as_deref().map(bare).filter(|key| !key.is_empty());
     let file = given.and_then(|key| key.strip_prefix('@')).map(Path::new);
     let saved = Login::saved().map_err(Exit::config)?;

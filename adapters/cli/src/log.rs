@@ -21,6 +21,7 @@ use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
 mod filter;
+mod one_line;
 
 /// How a line looks.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq, ValueEnum)]
@@ -52,7 +53,7 @@ pub(crate) fn begin(format: LogFormat, default: &str) -> Result<(), Exit> {
         .with_env_filter(filter)
         // It would report errors by `eprintln!`, which panics if standard error is closed.
         .log_internal_errors(false)
-        .with_writer(|| messages::StderrWriter);
+        .with_writer(|| one_line::OneLine(messages::StderrWriter));
     match format {
         LogFormat::Text => log.with_timer(LinePrefix).init(),
         LogFormat::Json => {

@@ -79,7 +79,10 @@ pub(crate) async fn member(verb: &MemberCommand) -> Result<(), Exit> {
             Ok(())
         }
         MemberCommand::Uninvite { hash, service } => {
-            let form = vec![("secret_hash", hash.as_str())];
+            // A hash has 64 digits too, so only the printed form shows that this is the secret.
+            let is_secret = hash.contains('_') && Invitation::parse(hash).is_some();
+            let field = if is_secret { "secret" } else { "secret_hash" };
+            let form = vec![(field, hash.as_str())];
             print_change(&ask("POST", "/v1/members:uninvite", form, None, service).await?)
         }
     }

@@ -79,6 +79,7 @@ fn settings(serve: &Serve) -> Result<(Settings, Option<String>), Exit> {
         let at = (listen, serve.advertise.as_deref());
         let mut settings = Settings::at(at, origin, data, token_key).map_err(Exit::config)?;
         settings.names.clone_from(&serve.names);
+        settings.require_keys = serve.require_keys;
         let founds = serve.bootstrap || serve.restore.is_some();
         let founded = founds.then(|| founded(&settings));
         return Ok((settings, founded));

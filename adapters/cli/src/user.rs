@@ -87,7 +87,7 @@ pub(crate) struct NewKeyArgs {
     /// Lifetime of the API key. Default: a year.
     #[arg(long, value_name = "TIME", value_parser = duration)]
     ttl: Option<Duration>,
-    /// Write a client certificate that counts as the API key to this new file, for `curl --cert FILE --cacert FILE`.
+    /// Write a client certificate that counts as the API key to this new file, for `curl --cert FILE --cacert FILE`. If the servers have a tls.crt, --cacert names its authority instead.
     #[arg(long, value_name = "FILE")]
     cert: Option<PathBuf>,
 }
@@ -215,7 +215,9 @@ async fn save_certificate(
 fn show(users: &Value) -> Result<(), Exit> {
     if users["rights"] != "on" {
         let rights = word(&users["rights"]);
-        print::line(format!("rights {rights}: every request is allowed"))?;
+        print::line(format!(
+            "rights {rights}: users may do everything, except what needs an admin or --root"
+        ))?;
     }
     let rows = list(&users["users"]).iter().map(|user| {
         let rights = joined(list(&user["rights"]).iter().map(right), ", ");

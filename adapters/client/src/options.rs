@@ -201,5 +201,9 @@ pub fn api_key_in(file: &Path) -> io::Result<String> {
     };
     let bytes = std::fs::read(file).map_err(|error| said(error.kind(), &error))?;
     let key = text(&bytes).map_err(|error| said(io::ErrorKind::InvalidData, &error))?;
-    Ok(bare(key).to_owned())
+    match bare(key) {
+        // Without a key, a server on loopback would allow everything.
+        "" => Err(said(io::ErrorKind::InvalidData, &"it has no API key")),
+        key => Ok(key.to_owned()),
+    }
 }

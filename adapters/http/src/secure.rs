@@ -1,13 +1,15 @@
 //! TLS for the HTTP API: which clients are authenticated, and the public data about certificates.
 
-use crate::credentials::{principal, proved_user};
+use crate::credentials::{api_key, principal, proved_user};
 use crate::problem::{Answered, Problem};
 use axum::extract::Request;
 use axum::http::Extensions;
 use axum::middleware::Next;
+use std::net::IpAddr;
 use std::sync::Arc;
 use tenure_core::config::Principal;
 use tenure_core::wire::codes;
+use tenure_host::log_refused_credential;
 use tenure_rt::select;
 use tenure_rt::tls::{PeerIdentity, User};
 
@@ -28,7 +30,7 @@ pub struct Secure {
 
 /// The certificate with which a client authenticates, if it does.
 #[derive(Clone, Default)]
-pub(crate) struct Certificate(Option<(PeerIdentity, User)>);
+pub(crate) struct Certificate(Option<(PeerIdentity, User, Option<IpAddr>)>);
 
 impl Certificate {
     /// The certificate of a request whose client proved to be `principal`.
@@ -40,25 +42,31 @@ impl Certificate {
                 false
             }
         });
-        Self(by.map(|caller| (caller.clone(), caller.user())))
+        Self(by.map(|caller| (caller.clone(), caller.user(), extensions.get().copied())))
     }
 
     /// Waits until the certificate is no longer valid, and returns the reason.
     pub(crate) async fn ends(&self) -> Problem {
-        let Some((caller, user)) = &self.0 else {
+        let Some((caller, user, from)) = &self.0 else {
             return std::future::pending().await;
         };
         caller.changes_from(user).await;
-        refused(caller.user())
+        refused(caller.user(), *from)
     }
 }
 
 /// The error for a client that is not authenticated.
-fn refused(user: User) -> Problem {
+fn refused(user: User, from: Option<IpAddr>) -> Problem {
     match user {
-        User::Refused(why) => Problem::new(codes::UNAUTHENTICATED, why.to_string()),
+        User::Refused(why) => refused_credential(&why, from),
         _ => Problem::unauthenticated(),
     }
+}
+
+/// Logs that a credential is refused, and returns the error for its client.
+fn refused_credential(why: &str, from: Option<IpAddr>) -> Problem {
+    log_refused_credential(from, why);
+    Problem::new(codes::UNAUTHENTICATED, why.to_owned())
 }
 
 /// Whether clients need no authentication for this path. These are the health checks, the
@@ -80,12 +88,19 @@ fn is_open(path: &str) -> bool {
         || ["/docs/", "/ui/"].iter().any(|at| path.starts_with(at))
 }
 
-/// Refuses a client that is not authenticated, at a port with TLS. A request that waits ends as
+/// Refuses a client that is not authenticated at a port that requires it, or whose credential cannot
+/// be read. A request that waits ends as
 /// soon as the client's certificate is no longer valid.
 pub(crate) async fn if_its_caller_is_known(request: Request, next: Next) -> Answered {
     let principal = principal(request.headers(), request.extensions());
     if principal == Principal::Anonymous && !is_open(request.uri().path()) {
-        return Err(refused(proved_user(request.extensions())));
+        let from = request.extensions().get().copied();
+        if api_key(request.headers()).is_err() {
+            let why =
+                "the header Authorization cannot be read: send one API key, as `Bearer tnr_…`";
+            return Err(refused_credential(why, from));
+        }
+        return Err(refused(proved_user(request.extensions()), from));
     }
     let certificate = Certificate::of(principal, request.extensions());
     select! { biased;

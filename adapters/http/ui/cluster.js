@@ -25,7 +25,7 @@ export function Cluster({ servers: told }) {
   const wrong = servers.flatMap((server) => troublesOf(server, best));
   if (!leader) wrong.unshift("There is no leader. Until a majority of the servers is connected, no lock can be granted, renewed or released.");
   const columns = [
-    ["Server", (server) => html`<a class="name" href="http://${server.http}/ui">${server.id}</a> <span class="soft">${server.location || server.http}</span>`, "main"],
+    ["Server", (server) => html`<a class="name" href="//${server.http}/ui">${server.id}</a> <span class="soft">${server.location || server.http}</span>`, "main"],
     ["State", stateOf, "bare"],
     ["Behind", ({ status }) => amount(status.applied, () => behind(status, best)), "num"],
     ["Configuration", ({ status }) => amount(status.change, number), "num"],

@@ -65,12 +65,17 @@ impl RootAccess {
         Ok(Self {
             dialer: Dialer::with(Connector::within(&root), OnLoopback::Either),
             authorities: authorities.ids().iter().map(ToString::to_string).collect(),
-            members: match members_of(&data) {
-                none if none.is_empty() => own.into_iter().collect(),
-                known => known,
-            },
+            members: with_own(members_of(&data), own),
         })
     }
+}
+
+/// Adds the addresses in a server's file, which are newer than the known ones after it has moved.
+fn with_own(mut members: Vec<Member>, own: Option<Member>) -> Vec<Member> {
+    let is_new = |own: &Member| members.iter().all(|known| known.client != own.client);
+    let own = own.filter(is_new);
+    members.extend(own);
+    members
 }
 
 /// The members that a server last knew. Several development servers have folders next to their

@@ -20,6 +20,7 @@ pub(crate) struct Security {
     given: Given,
     /// Whether this server's own ports use TLS.
     speaks_tls: bool,
+    allows_plain_http: bool,
 }
 
 impl Security {
@@ -42,13 +43,21 @@ impl Security {
             authorities,
             given,
             speaks_tls,
+            allows_plain_http: false,
         })
+    }
+
+    /// See [`TlsAcceptor::with_plain_http`].
+    pub(crate) const fn with_plain_http(mut self, is_allowed: bool) -> Self {
+        self.allows_plain_http = is_allowed;
+        self
     }
 
     /// Makes the handshakes at this port. None if the port does not use TLS.
     pub(crate) fn acceptor(&self, port: Port) -> Option<TlsAcceptor> {
         let acceptor = || TlsAcceptor::new(&self.server, &self.given, port);
-        self.speaks_tls.then(acceptor)
+        let acceptor = self.speaks_tls.then(acceptor)?;
+        Some(acceptor.with_plain_http(self.allows_plain_http))
     }
 
     /// Connects to the other servers. On the same machine they use TLS only if this server does.

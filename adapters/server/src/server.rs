@@ -327,11 +327,15 @@ impl Listening {
         let folder = settings.certificates.as_deref();
         let folder = folder.map(|path| CertificateFolder::open(path, &given, settings.look_every));
         let folder = folder.transpose()?;
+        let has_tls = remote != 0 || settings.tls || settings.require_keys;
+        if let Some(folder) = folder.as_ref().filter(|_| !has_tls) {
+            folder.warn_unused();
+        }
         Ok(Self {
             peers: listen(peers, Listener::bind).await?,
             clients: listen(clients, Listener::bind).await?,
             web: listen(http, |address| Web::listen(address, folder)).await?,
-            has_tls: remote != 0 || settings.tls,
+            has_tls,
             given,
         })
     }
@@ -363,7 +367,8 @@ impl Listening {
     }
 
     fn security(&self, secrets: &Secrets, settings: &Settings) -> Result<Security, IssueError> {
-        Security::new(secrets, &settings.member, self.has_tls, self.given.clone())
+        let security = Security::new(secrets, &settings.member, self.has_tls, self.given.clone())?;
+        Ok(security.with_plain_http(settings.require_keys))
     }
 
     const fn lobby(&self, dialer: Dialer) -> BootstrapListeners<'_> {

@@ -73,6 +73,9 @@ pub struct Settings {
     pub bind: Option<IpAddr>,
     /// Whether this server uses TLS on loopback, too.
     pub tls: bool,
+    /// Whether clients on loopback must authenticate, too. The server then uses TLS, and also serves
+    /// plain HTTP with an API key to programs on its machine.
+    pub require_keys: bool,
     /// The folder with certificates that an operator provides, if there is one.
     pub certificates: Option<PathBuf>,
     /// Further hosts by which clients reach this server. Its certificate names them.
@@ -92,6 +95,7 @@ struct SettingsFile {
     data: PathBuf,
     bind: Option<String>,
     tls: Option<PathBuf>,
+    require_keys: Option<bool>,
     names: Option<Vec<String>>,
     token_key: Option<PathBuf>,
     members: Option<BTreeMap<String, Listed>>,
@@ -157,6 +161,7 @@ impl Settings {
             token_key,
             bind: None,
             tls: false,
+            require_keys: false,
             certificates: None,
             names: Vec::new(),
             look_every: LOOK_EVERY,
@@ -337,6 +342,7 @@ impl SettingsFile {
             settings.bind = Some(bare(text).parse().map_err(no_ip)?);
         }
         check_reachable(&settings.member, settings.bind)?;
+        settings.require_keys = self.require_keys.unwrap_or_default();
         if let Some(tls) = &self.tls {
             settings.certificates = Some(beside(folder, "tls", tls)?);
         }

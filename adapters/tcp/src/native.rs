@@ -14,7 +14,7 @@ use tenure_core::node::output::{Failure, Reply};
 use tenure_core::time::HostTime;
 use tenure_core::wire::client::{Asked, ServerConnection, StreamError};
 use tenure_host::metrics::ConnectionRefusal;
-use tenure_host::{NodeSender, Published, Replies};
+use tenure_host::{NodeSender, Published, Replies, log_refused_credential};
 use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::duplex::{self, OutputLimits, ReadEnd, WriteEnd};
 use tenure_rt::net::{Incoming, Listener};
@@ -162,6 +162,9 @@ async fn connection(
     if user == User::Root {
         tracing::info!(target: "audit", user = "root", %from, "an operator with the token key connected");
     }
+    if let User::Refused(why) = &user {
+        log_refused_credential(Some(from), why);
+    }
     let (writer, mut reader) = duplex::split(stream, LIMITS);
     let mut hello = BytesMut::new();
     let connection = ServerConnection::new(principal, &config.now(), &mut hello);
@@ -216,7 +219,11 @@ async fn read(
             }
             () = caller.changes_from(&user) => {
                 let mut connection = lock(&shared.connection);
-                connection.prove(caller.user().principal());
+                let user = caller.user();
+                connection.prove(user.principal());
+                if let User::Refused(why) = &user {
+                    log_refused_credential(Some(from), why);
+                }
                 // Otherwise its waiting requests could still get locks.
                 if connection.is_anonymous() {
                     return Err(CloseReason::Unproved);

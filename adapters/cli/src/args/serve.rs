@@ -21,6 +21,9 @@ pub(crate) struct Serve {
     /// Let the development server use TLS. Servers at other addresses than loopback always do.
     #[arg(long, requires = "dev", conflicts_with_all = ["config", "listen", "bootstrap", "restore"])]
     pub(crate) tls: bool,
+    /// Refuse clients without an API key on loopback, too, as behind a proxy. Operators use --root.
+    #[arg(long, requires = "listen", conflicts_with_all = ["config", "dev"])]
+    pub(crate) require_keys: bool,
     /// Create a new cluster with this server as its first member.
     #[arg(long, conflicts_with_all = ["dev", "join"])]
     pub(crate) bootstrap: bool,

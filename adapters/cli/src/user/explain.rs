@@ -37,7 +37,9 @@ pub(crate) async fn explain(user: &str, asked: &AcquireArgs) -> Result<(), Exit>
     if let Some(pairs) = &claim.limits {
         locks.push(pairs.limited(claim.limit_permits).map_err(Exit::usage)?);
     }
-    let missing = locks.iter().find(|lock| !reach.has(lock.as_bytes()));
+    let missing = locks
+        .iter()
+        .find(|lock| !reach.has(lock.as_bytes()) || lock.is_private_for(user, &rights, &reach));
     let forbidden = missing.map(|lock| Forbidden {
         user: user.to_owned(),
         verb: Verb::Lock,
@@ -75,7 +77,7 @@ fn rights_in(zone: &str, users: &Value) -> Option<Rights> {
             let right = Right {
                 verb: Verb::named(text(&right["verb"]))?,
                 locks: locks_named(text(&right["locks"])).ok()?,
-                zone: Some(ZONE),
+                zone: (right["zone"] != "*").then_some(ZONE),
                 quota: UserQuota {
                     locks: limit("max_locks"),
                     rate: limit("rate"),

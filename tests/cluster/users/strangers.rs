@@ -1,0 +1,254 @@
+//! Clients without a valid credential get nothing, and cannot write into the log.
+
+use super::{assert_done, assert_refused};
+use crate::tls::{said, text};
+use std::ffi::OsStr;
+use std::fs;
+use std::net::{IpAddr, SocketAddr, TcpStream};
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::Path;
+use std::process::{Command, Output};
+use tenure_tests::binary::{can_run_program, tenure, tests};
+use tenure_tests::http::{Http, Response};
+use tenure_tests::loopback::own_address;
+use tenure_tests::members::{PATIENCE, wait_until};
+use tenure_tests::process::Process;
+
+/// A cluster of one server, at a loopback address of its own.
+struct Server {
+    folder: tempfile::TempDir,
+    host: IpAddr,
+    process: Process,
+}
+
+impl Server {
+    /// Starts the server with these further settings, after `prepare` has filled its folder.
+    fn start(settings: &str, prepare: impl FnOnce(&Path)) -> Self {
+        let (folder, host) = (tempfile::tempdir().expect("there is room"), own_address());
+        write_config(folder.path(), settings, host);
+        prepare(folder.path());
+        let process = serve(folder.path(), &["--config", "tenure.toml", "--bootstrap"]);
+        Self {
+            folder,
+            host,
+            process,
+        }
+    }
+
+    fn logs(&self, part: &str) -> String {
+        let find = |line: &str| line.contains(part).then(|| line.to_owned());
+        self.process.line(PATIENCE, part, find)
+    }
+
+    fn http(&self) -> SocketAddr {
+        SocketAddr::new(self.host, 7600)
+    }
+
+    fn tenure(&self, words: &[&str]) -> Command {
+        let mut command = Command::new(tenure());
+        command.args(words).current_dir(self.folder.path());
+        command.env("TENURE_ENDPOINTS", format!("{}:7601", self.host));
+        command.env_remove("TENURE_API_KEY");
+        command
+    }
+
+    /// Runs a command with the token key, which must succeed. Returns its output.
+    fn operate(&self, words: &[&str]) -> String {
+        let output = run(self.tenure(words).args(["--root", "data"]));
+        assert_done(&output);
+        text(&output.stdout).trim().to_owned()
+    }
+}
+
+fn write_config(folder: &Path, settings: &str, host: IpAddr) {
+    let config = format!(
+        "data = \"data\"\n{settings}\n[listen]\n\
+         http = \"{host}:7600\"\nclient = \"{host}:7601\"\npeer = \"{host}:7602\"\n"
+    );
+    fs::write(folder.join("tenure.toml"), config).expect("there is room");
+}
+
+/// Starts a server, and waits until it leads.
+fn serve(folder: &Path, words: &[&str]) -> Process {
+    let mut command = Command::new(tenure());
+    command.arg("serve").args(words).current_dir(folder);
+    let process = Process::start(command.env("TENURE_LOG", "info"));
+    let leads = |line: &str| line.contains("this server leads").then_some(());
+    process.line(PATIENCE, "a leader", leads);
+    process
+}
+
+fn run(command: &mut Command) -> Output {
+    command.output().expect("it runs")
+}
+
+fn ask(at: SocketAddr, method: &str, path: &str, credential: Option<&str>) -> Response {
+    let header = credential.map(|credential| ("Authorization", credential));
+    let mut http = Http::connect(at, PATIENCE).expect("it listens");
+    let answer = http.ask(method, path, header.as_slice(), PATIENCE);
+    answer.expect("it answers")
+}
+
+/// Starts nginx with the configuration in the manual, without TLS. Returns its address.
+fn nginx(server: &Server, keeps_line: impl Fn(&str) -> bool) -> (Process, SocketAddr) {
+    let manual = fs::read_to_string(tests().join("../docs/HTTP.md")).expect("it is there");
+    let (_, block) = manual.split_once("```nginx\n").expect("it has the recipe");
+    let (block, _) = block.split_once("```").expect("it ends");
+    let at = SocketAddr::new(own_address(), 7680);
+    let block = block.replace("127.0.0.1:7600", &server.http().to_string());
+    let block = block.replace("443 ssl", &at.to_string());
+    let is_kept = |line: &&str| keeps_line(line) && !line.contains("ssl_certificate");
+    let block = block.lines().filter(is_kept).collect::<Vec<_>>().join("\n");
+    let kinds = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
+    let paths = kinds.map(|kind| format!("{kind}_temp_path .;")).concat();
+    let config = format!(
+        "daemon off; master_process off; pid pid; events {{}} http {{ access_log off; {paths}\n{block}\n}}"
+    );
+    let folder = server.folder.path();
+    fs::write(folder.join("nginx.conf"), config).expect("there is room");
+    let mut command = Command::new("nginx");
+    command.args(["-e", "stderr", "-c", "nginx.conf", "-p"]);
+    let process = Process::start(command.arg(folder));
+    wait_until("nginx listens", || TcpStream::connect(at).is_ok());
+    (process, at)
+}
+
+#[test]
+fn behind_nginx_each_of_the_two_defences_keeps_strangers_out() {
+    if !can_run_program("nginx") {
+        return;
+    }
+    for requires_keys in [false, true] {
+        let server = Server::start(&format!("require_keys = {requires_keys}"), |_| {});
+        let key = format!(
+            "Bearer {}",
+            server.operate(&["user", "add", "ann", "--admin"])
+        );
+        let is_check = |line: &str| line.contains("$http_authorization");
+        let (_nginx, proxy) = nginx(&server, |line| !(requires_keys && is_check(line)));
+        let add = |credential| ask(proxy, "POST", "/v1/users?user=new&right=admin", credential);
+        assert_eq!(add(None).status, 401);
+        for stranger in ["Bearer tnr_é", "Bearer tnr_x", "Bearer other", "Basic YTpi"] {
+            assert_eq!(add(Some(stranger)).status, 401, "{stranger}");
+        }
+        assert_eq!(add(Some(&key)).status, 200);
+        server.logs("refused: the header Authorization cannot be read");
+    }
+}
+
+#[test]
+fn a_server_that_requires_keys_serves_no_local_program_without_one() {
+    let (folder, host) = (tempfile::tempdir().expect("there is room"), own_address());
+    let listen = format!("{host}:7600");
+    let flags = [
+        "--bootstrap",
+        "--require-keys",
+        "--data",
+        "data",
+        "--listen",
+        &listen,
+    ];
+    let process = serve(folder.path(), &flags);
+    let server = Server {
+        folder,
+        host,
+        process,
+    };
+    assert_eq!(ask(server.http(), "GET", "/v1/locks", None).status, 401);
+    assert_eq!(ask(server.http(), "GET", "/readyz", None).status, 200);
+    let take = || server.tenure(&["acquire", "a", "--patience", "1s"]);
+    assert!(!run(&mut take()).status.success());
+    let key = server.operate(&["user", "add", "ci", "--allow", "lock a"]);
+    assert_done(&run(take().env("TENURE_API_KEY", key)));
+}
+
+#[test]
+fn a_key_that_the_command_line_cannot_read_does_not_count_as_none() {
+    let server = Server::start("", |_| {});
+    fs::write(server.folder.path().join("empty"), "\n").expect("there is room");
+    for key in [&b"tnr_\xe9"[..], b"@empty"] {
+        let mut take = server.tenure(&["acquire", "a"]);
+        let output = run(take.env("TENURE_API_KEY", OsStr::from_bytes(key)));
+        assert_refused(&output, "TENURE_API_KEY");
+    }
+}
+
+#[test]
+fn no_text_of_a_user_begins_a_line_of_the_log() {
+    let server = Server::start("", |_| {});
+    let key = format!("Bearer {}", server.operate(&["user", "add", "guest"]));
+    let forged = "x%0Aforged%C2%9B%E2%80%A8";
+    for path in [
+        format!("/v1/zones/{forged}/locks"),
+        format!("/v1/locks/{forged}"),
+        "/v1/zones/last/locks".to_owned(),
+    ] {
+        assert!(ask(server.http(), "GET", &path, Some(&key)).status >= 400);
+    }
+    server.operate(&["user", "allow", "guest", "read x\nforged\u{9b}*"]);
+    server.logs("users changed: guest may read");
+    let all = server.process.output() + &server.operate(&["config", "history"]);
+    assert!(all.contains("forged") && !all.contains("\nforged"), "{all}");
+    assert!(!all.contains(['\u{9b}', '\u{2028}']), "{all}");
+}
+
+/// Makes an authority and a certificate with a critical extension that servers do not support.
+fn odd_certificate(folder: &Path) {
+    use rcgen::{CertificateParams, CustomExtension, KeyPair};
+    let key = KeyPair::generate().expect("there are random numbers");
+    let mut params = CertificateParams::default();
+    let plain = params.self_signed(&key).expect("it is whole").pem();
+    let mut policies = CustomExtension::from_oid_content(&[2, 5, 29, 32], vec![0x30, 2, 5, 0]);
+    policies.set_criticality(true);
+    params.custom_extensions.push(policies);
+    let odd = params.self_signed(&key).expect("it is whole").pem();
+    for (name, certificate) in [("foreign.pem", plain), ("odd.pem", odd)] {
+        fs::write(folder.join(name), certificate + &key.serialize_pem()).expect("there is room");
+    }
+}
+
+#[test]
+fn a_refused_certificate_or_invitation_is_told_why_and_logged() {
+    let server = Server::start("require_keys = true", odd_certificate);
+    let key = server.operate(&["user", "add", "ci"]);
+    let me = |options: &[&str]| {
+        let mut curl = Command::new("curl");
+        curl.args(["-sSk", "--noproxy", "*"]).args(options);
+        curl.arg(format!("https://{}/v1/me", server.http()));
+        said(&run(curl.current_dir(server.folder.path())))
+    };
+    for (file, why) in [
+        ("foreign.pem", "no configured CA"),
+        ("odd.pem", "critical extension"),
+    ] {
+        let refused = me(&["--cert", file]);
+        assert!(refused.contains(why), "{refused}");
+        assert!(server.logs(why).contains("audit"));
+        let served = me(&["--cert", file, "--oauth2-bearer", &key]);
+        assert!(served.contains("\"user\":\"ci\""), "{served}");
+    }
+    let invited = server.operate(&["member", "invite"]);
+    let mut words = invited.split_whitespace();
+    let secret = words
+        .find(|word| word.starts_with("tnr_"))
+        .expect("it has one");
+    server.operate(&["member", "uninvite", secret]);
+    let join = format!("/v1/members:join?secret={secret}&peer=127.0.0.1:1");
+    assert_eq!(ask(server.http(), "POST", &join, None).status, 410);
+    assert!(server.logs("refused: an invitation").contains("audit"));
+}
+
+#[test]
+fn an_operator_finds_a_single_server_that_has_moved_by_its_file() {
+    let mut server = Server::start("tls = \".\"", |_| {});
+    server.logs("the folder `tls` has none of");
+    server.logs("the folder `tls` is not used");
+    server.operate(&["config", "set", "rights=warn"]);
+    server.process.kill();
+    let (folder, host) = (server.folder.path(), own_address());
+    write_config(folder, "require_keys = true", host);
+    let _moved = serve(folder, &["--config", "tenure.toml"]);
+    let http = format!("http={host}:7600");
+    let mut set = server.tenure(&["member", "set", "1", &http, "--root", "tenure.toml"]);
+    assert_done(&run(set.env_remove("TENURE_ENDPOINTS")));
+}
