@@ -11,11 +11,11 @@
 //! (rule 15).
 
 use crate::config::ConfigVersion;
-use crate::ids::{ClusterId, Fence, RequestId, RequestSeq, Seed, TraceId};
+use crate::ids::{ClusterId, Fence, RequestId, RequestSeq, Seed, Slot, TraceId};
 use crate::limits::IDENTIFIER_BYTES_MAX;
 use crate::machine::command::Acquire;
 use crate::machine::parts::Parts;
-use crate::node::input::Ask;
+use crate::node::input::{Ask, Proof};
 use crate::rng::Rng;
 use crate::time::HostTime;
 use crate::token::{ApiKey, PrivateKey};
@@ -151,6 +151,15 @@ pub enum Want {
         parts: Parts,
         /// How long the conversion may wait, in milliseconds.
         wait_ms: u64,
+    },
+    /// Renew a lease by its proof, whichever client took it.
+    Renew {
+        /// The grant, with its proof.
+        proof: Proof,
+        /// The new ttl. `None` keeps the present one.
+        ttl_ms: Option<u64>,
+        /// The number of the renewal that this one follows. For its own grants the client knows it.
+        follows: Option<u32>,
     },
     /// Close the session, which releases all that it holds. The next claim opens another one.
     CloseSession,
@@ -359,6 +368,8 @@ pub struct Client {
     caller: ClientConnection,
     /// The newest version of the shared configuration that a server reported.
     config: Option<ConfigVersion>,
+    /// The log index of the last answer. Requests name it, so that the log can refuse a late copy.
+    log_index: Slot,
     incoming: BytesMut,
     outgoing: BytesMut,
     pending: BTreeMap<RequestId, PendingRequest>,
@@ -401,6 +412,7 @@ impl Client {
             caller: settings.caller(),
             settings,
             config: None,
+            log_index: Slot::default(),
             incoming: BytesMut::new(),
             outgoing: BytesMut::new(),
             pending: BTreeMap::new(),
@@ -514,6 +526,7 @@ impl Client {
             match self.caller.read(&mut self.incoming) {
                 Ok(Some(heard)) => {
                     self.learn_config();
+                    self.log_index = self.caller.log_index().unwrap_or(self.log_index);
                     self.heard(heard.id, heard.message);
                 }
                 Ok(None) => return,

@@ -197,6 +197,9 @@ pub const POSITION_KEPT: Duration = Duration::from_secs(30);
 pub const ANSWERED_MAX: usize = 16;
 /// How long the answer to a request without a session is kept, in agreed time (rule 38).
 pub const DEDUPE_MS: u64 = 60_000;
+/// For how long a client may repeat a request with a key. The last attempt takes effect within
+/// `REQUEST_PATIENCE`, while the log still remembers the first.
+pub const KEY_RETRY_MAX: Duration = Duration::from_secs(49);
 /// Answers to requests without a session that a zone keeps.
 pub const DEDUPE_MAX: usize = 1 << 20;
 /// Answers of a session that are kept without confirmation by its client (rule 38).
@@ -337,7 +340,10 @@ const _: () = {
     assert!(ITEM_BYTES_MAX + PAIRS_BYTES_MAX + PRINCIPAL_BYTES_MAX < COMMAND_BYTES_MAX);
     assert!(PENDING_MAX < COMMAND_ID_WINDOW);
     // A request can take effect only while its key is remembered.
-    assert!(REQUEST_PATIENCE.as_nanos() < Duration::from_millis(DEDUPE_MS).as_nanos());
+    assert!(
+        KEY_RETRY_MAX.as_nanos() + REQUEST_PATIENCE.as_nanos()
+            < Duration::from_millis(DEDUPE_MS).as_nanos()
+    );
     // A grant stores each of them in two bytes.
     assert!(LOCK_DELAY_MS_MAX >> 16 == 0 && ENTRIES_MAX >> 16 == 0);
     assert!(GRACE.as_nanos() < Duration::from_millis(TTL_MS_MIN).as_nanos());

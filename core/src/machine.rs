@@ -90,6 +90,7 @@ mod position;
 mod queue_key;
 mod quota;
 mod reenter;
+mod renewal;
 mod revoke;
 mod rights;
 pub(crate) mod schema;

@@ -13,6 +13,7 @@
 mod apply;
 mod attached;
 mod backups;
+mod deadlines;
 mod digests;
 mod disk_reads;
 mod earlier;
@@ -51,6 +52,7 @@ use alloc::vec::Vec;
 use attached::Attached;
 use backups::Backups;
 use bytes::Bytes;
+use deadlines::EntryTimes;
 use digests::Digests;
 pub use disk_reads::Budget;
 use disk_reads::DiskReads;
@@ -76,6 +78,7 @@ pub struct Node {
     machine: Machine,
     outbox: Outbox,
     pending: PendingCommands,
+    entry_times: EntryTimes,
     reads: Reads,
     disk_reads: DiskReads,
     snapshots: Snapshots,
@@ -262,6 +265,7 @@ impl Node {
             machine,
             outbox,
             pending: PendingCommands::new(config.me(), boot),
+            entry_times: EntryTimes::default(),
             reads: Reads::new(boot),
             disk_reads: DiskReads::new(Budget::default(), decided, now),
             snapshots,

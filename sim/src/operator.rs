@@ -3,7 +3,7 @@
 use tenure_core::config::{Change, Principal, Shared};
 use tenure_core::ids::{Tag, TraceId, ZoneId};
 use tenure_core::machine::command::{Client, Configure};
-use tenure_core::node::input::{Admin, Ask, Input, Request};
+use tenure_core::node::input::{Admin, Ask, Input, Request, Timing};
 
 /// The connection of the operator. No client has this number.
 const OPERATOR: u64 = u64::MAX;
@@ -29,6 +29,7 @@ pub fn asks(shared: &Shared, change: Change, request: u64) -> Input {
             trace: TraceId::default(),
             from: None,
             claimant: None,
+            timing: Timing::default(),
             ask: Ask::Admin(Admin::Configure(configure)),
         },
     }

@@ -18,6 +18,7 @@ mod found;
 mod gone;
 mod grow;
 mod kill;
+mod late;
 mod limited;
 mod load;
 mod manual;

@@ -27,6 +27,9 @@ pub(crate) struct RenewArgs {
     /// New ttl, counted from now. Default: the one that the lock was taken with.
     #[arg(long, short = 't', value_name = "TIME", value_parser = ttl, conflicts_with = "Share")]
     ttl: Option<Ttl>,
+    /// Number of the last renewal, or 0 after the grant. Only with it does a shorter ttl end the lock earlier.
+    #[arg(long, value_name = "NUMBER", requires = "ttl", help_heading = ADVANCED)]
+    follows: Option<u32>,
     #[command(flatten)]
     share: Share,
     /// Also change the mode of this lock of the same claim, such as shared:queue/in. May be repeated.
@@ -88,8 +91,8 @@ pub(crate) async fn renew(renew: &RenewArgs) -> Result<(), Exit> {
         let ttl_ms = ttl.map(print::millis);
         return explained(&client, Ask::Renew { proof, ttl_ms }, renew.view.output).await;
     }
-    let renewed = client.renew(proof, ttl).await?;
-    print::renewed(&renew.grant.name, &renewed, renew.view.output)
+    let renewal = client.renew_following(proof, ttl, renew.follows).await?;
+    print::renewed(&renew.grant.name, &renewal, renew.view.output)
 }
 
 /// Converts the lock. If the claim wants more than it has, it gets a new grant, whose token is

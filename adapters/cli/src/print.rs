@@ -9,7 +9,7 @@ use std::fmt::Display;
 use std::io::{ErrorKind, IsTerminal as _, Write as _};
 use std::time::Duration;
 use tenure_client::{
-    Blocker, Cause, Explained, Fence, Forced, Grant, Key, Killed, Mode, Part, Parts, Renewed, Seen,
+    Blocker, Cause, Explained, Fence, Forced, Grant, Key, Killed, Mode, Part, Parts, Renewal, Seen,
     codes,
 };
 use tenure_core::limits::BLOCKERS_SHOWN_MAX;
@@ -66,16 +66,25 @@ pub(crate) fn shared(mut value: Value, mode: Mode) -> Value {
 }
 
 /// Prints a renewed lease.
-pub(crate) fn renewed(name: &Key, renewed: &Renewed, output: Output) -> Result<(), Exit> {
+pub(crate) fn renewed(name: &Key, renewal: &Renewal, output: Output) -> Result<(), Exit> {
+    let (renewed, remaining_ms) = (renewal.renewed, renewal.remaining.map(millis));
     let (ttl_ms, revoked_ms) = (millis(renewed.ttl), renewed.revoked.map(millis));
     if output == Output::Json {
         return line(json!({
             "lock": name.to_string(),
             "ttl_ms": ttl_ms,
             "revoked_ms": revoked_ms,
+            "renewal": renewal.number,
+            "remaining_ms": remaining_ms,
         }));
     }
     line(format!("{name}   for {}", time(ttl_ms)))?;
+    if let Some((left, number)) = remaining_ms.zip(renewal.number) {
+        let (left, ttl) = (time(left), format!("--ttl {ttl_ms}ms"));
+        line(format!(
+            "  it keeps its later end, in {left}: to end it earlier, renew with {ttl} --follows {number}"
+        ))?;
+    }
     let revoked = |left| format!("  revoked: it ends in {left}, and renewals do not prolong it");
     lines(revoked_ms.map(at_most).map(revoked))
 }

@@ -55,16 +55,6 @@ struct HandleState {
     told: Arc<Semaphore>,
 }
 
-/// The result of a renewal.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Renewed {
-    /// The remaining time of the lease.
-    pub ttl: Duration,
-    /// Set if an operator revoked the lease: it ends after this time at the latest, whatever the
-    /// client renews. Release it before.
-    pub revoked: Option<Duration>,
-}
-
 /// The result of a forced unlock: a grant that an operator took from its holder, or revoked.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Forced {
@@ -180,25 +170,6 @@ impl Client {
     pub async fn transfer(&self, proof: Proof, to: TicketId) -> Result<(), Error> {
         match self.decide(Ask::Transfer { proof, to }).await? {
             Answer::Transferred { .. } => Ok(()),
-            _ => Err(Error::Confused),
-        }
-    }
-
-    /// Renews a lease by its proof, for `ttl` from now, or for its own ttl if `None`. Returns the
-    /// time that remains.
-    ///
-    /// # Errors
-    ///
-    /// The proof is wrong, the grant is not held or not a lease, or no server answered.
-    pub async fn renew(&self, proof: Proof, ttl: Option<Duration>) -> Result<Renewed, Error> {
-        let ttl_ms = ttl.map(millis);
-        match self.decide(Ask::Renew { proof, ttl_ms }).await? {
-            Answer::Renewed {
-                ttl_ms, revoked_ms, ..
-            } => Ok(Renewed {
-                ttl: Duration::from_millis(ttl_ms),
-                revoked: revoked_ms.map(Duration::from_millis),
-            }),
             _ => Err(Error::Confused),
         }
     }

@@ -14,6 +14,7 @@
 //!                                         └──> Keeper   snapshots, truncation, on their own thread
 //! ```
 
+mod arrival;
 mod callers;
 pub mod host;
 pub mod log;
@@ -26,6 +27,7 @@ mod seldom;
 mod snapshots;
 mod syncer;
 
+pub use arrival::ArrivalClock;
 pub use host::{Host, HostError, HostOptions, Status, Steps};
 pub use log::{Appended, Group, Keeper, Kept, Log};
 pub use metrics::Metrics;

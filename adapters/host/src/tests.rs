@@ -17,7 +17,7 @@ use tenure_core::config::{Membership, Principal};
 use tenure_core::entry::Entry;
 use tenure_core::ids::{Ballot, Boot, NodeId, RecordNo, Slot, TraceId, ZoneId};
 use tenure_core::machine::command::Client;
-use tenure_core::node::input::{Ask, Input, Request, Space};
+use tenure_core::node::input::{Ask, Input, Request, Space, Timing};
 use tenure_core::node::output::{Failure, Halt, Output, Reply};
 use tenure_core::replica::message::Message;
 use tenure_core::replica::record::Record;
@@ -351,6 +351,7 @@ fn request() -> Request {
         trace: TraceId::default(),
         from: None,
         claimant: None,
+        timing: Timing::default(),
         ask: Ask::Me,
     }
 }

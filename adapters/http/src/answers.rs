@@ -104,12 +104,18 @@ documents! {
         fence: Fence,
         ttl_ms: u64,
         revoked_ms: Option<u64>,
+        renewal: Option<u32>,
+        remaining_ms: Option<u64>,
         warnings: Vec<String>,
     ) {
         lock: String = key.to_string(),
         fence: u64 = fence.get(),
         /// The time to live from now on.
         ttl_ms: u64,
+        /// The number of this renewal, from 1.
+        renewal?: Option<u32>,
+        /// The lease keeps an end that is later than `ttl_ms`, after this time.
+        remaining_ms?: Option<u64>,
         /// An operator has revoked the grant, and it ends after this time.
         revoked_ms?: Option<u64>,
         /// Warnings about the request.

@@ -34,6 +34,8 @@ pub struct Ask<'a> {
     pub traceparent: Option<&'a str>,
     /// The API key of the user.
     pub api_key: Option<&'a str>,
+    /// The log index for `Sent-After`, which [`ask_at`] sets.
+    pub sent_after: Option<u64>,
 }
 
 impl Ask<'_> {
@@ -48,6 +50,7 @@ impl Ask<'_> {
             key: None,
             traceparent: None,
             api_key: None,
+            sent_after: None,
         }
     }
 
@@ -64,6 +67,8 @@ impl Ask<'_> {
         let headers = [
             self.expect.map(|it| format!("If-Match: \"{it}\"\r\n")),
             self.key.map(|key| format!("Idempotency-Key: {key}\r\n")),
+            self.sent_after
+                .map(|index| format!("Sent-After: {index}\r\n")),
             trace.map(|trace| format!("traceparent: {trace}\r\n")),
             self.api_key
                 .map(|key| format!("Authorization: Bearer {key}\r\n")),
@@ -89,12 +94,25 @@ pub fn escaped(text: &str) -> String {
 /// Sends a request to the server `name`. If the name has several addresses, the first one that can
 /// be reached is used. Returns the status and the document.
 ///
+/// A change names a log index, so that it cannot take effect long after this call. The refusal of
+/// the first attempt tells the present index.
+///
 /// # Errors
 ///
 /// No server answers, or the answer is not HTTP with JSON.
 pub async fn ask_at(dialer: &Dialer, name: &str, ask: &Ask<'_>) -> io::Result<(u16, Value)> {
-    let stream = connect(dialer, &resolve_all(name).await?).await?;
-    ask_on(stream, name, ask).await
+    let addresses = resolve_all(name).await?;
+    let mut ask = Ask {
+        sent_after: (ask.method != "GET").then_some(0),
+        ..*ask
+    };
+    loop {
+        let (status, document) = ask_on(connect(dialer, &addresses).await?, name, &ask).await?;
+        match document["sent_after"].as_u64() {
+            Some(index) if Some(index) > ask.sent_after => ask.sent_after = Some(index),
+            _ => return Ok((status, document)),
+        }
+    }
 }
 
 /// Like [`ask_at`], at one address of the name `host`.
@@ -316,11 +334,13 @@ mod tests {
             key: Some("k-1"),
             traceparent: Some("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"),
             api_key: Some("tnr_a_b"),
+            sent_after: Some(9),
         };
         let bytes = ask.bytes("h:1");
         let text = std::str::from_utf8(&bytes).unwrap();
         assert!(text.contains("If-Match: \"7\"\r\n"), "{text}");
         assert!(text.contains("Idempotency-Key: k-1\r\n"), "{text}");
+        assert!(text.contains("Sent-After: 9\r\n"), "{text}");
         assert!(text.contains("traceparent: 00-4bf9"), "{text}");
         assert!(text.contains("Authorization: Bearer tnr_a_b\r\n"), "{text}");
         assert!(text.ends_with("\r\n\r\nby=ann%20b"), "{text}");

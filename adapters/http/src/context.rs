@@ -14,6 +14,7 @@ use crate::pages::Pages;
 use crate::params::Params;
 use crate::problem::Problem;
 use crate::pulse::Pulse;
+use crate::request::single;
 use crate::secure::Certificate;
 use crate::serve::SnapshotPath;
 use crate::survey::Survey;
@@ -29,10 +30,11 @@ use tenure_core::ids::{Slot, TraceId, ZoneId};
 use tenure_core::machine::answer::{Answer, Refusal};
 use tenure_core::machine::command::Client;
 use tenure_core::machine::key::Key;
-use tenure_core::node::input::{Ask, Query, Request};
+use tenure_core::node::input::{Ask, Query, Request, Timing};
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::query::ItemView;
 use tenure_core::token::{Bound, Token, TokenText};
+use tenure_core::values;
 use tenure_host::Published;
 use tenure_rt::net::Dialer;
 use tenure_rt::tls::{Given, User};
@@ -89,6 +91,8 @@ pub(crate) struct Context {
     explains: bool,
     /// The key and the signature of a claim that is signed.
     claimant: Option<Box<Bound>>,
+    /// The number of the renewal that a renewal follows.
+    follows: Option<u32>,
 }
 
 impl Context {
@@ -116,6 +120,7 @@ impl Context {
             elsewhere,
             explains: explain::take_flag(&mut head),
             claimant: None,
+            follows: None,
             head,
         })
     }
@@ -251,6 +256,11 @@ impl Context {
         Self { claimant, ..self }
     }
 
+    /// The context of a renewal that follows the one with this number.
+    pub(crate) fn following(self, follows: Option<u32>) -> Self {
+        Self { follows, ..self }
+    }
+
     /// Refuses a client that may not see what all zones share. For requests that do not ask the
     /// node, nothing else would check this.
     pub(crate) async fn sees_everything(&self) -> Result<(), Problem> {
@@ -298,6 +308,11 @@ impl Context {
             trace: self.trace(),
             from: self.from(),
             claimant: self.claimant.clone(),
+            timing: Timing {
+                arrived: None,
+                sent_after: sent_after(self.headers())?,
+                follows: self.follows,
+            },
             ask: match &self.elsewhere {
                 Some(zone) => Ask::Elsewhere {
                     zone: zone.as_ref().into(),
@@ -309,6 +324,14 @@ impl Context {
         let call = self.state.gateway.call(request);
         call.map_err(|_| Problem::failed(&Failure::Busy))
     }
+}
+
+/// The log index in the header `Sent-After`, if it is there.
+fn sent_after(headers: &HeaderMap) -> Result<Option<Slot>, Problem> {
+    const NAME: &str = "Sent-After";
+    let invalid = || Problem::bad_value(NAME, "expected the `Lock-Index` of an answer, or 0");
+    let index = |text| values::number(text).map(Slot::new).ok_or_else(invalid);
+    single(headers, NAME)?.map(index).transpose()
 }
 
 /// What the holder of a grant gets with it: the token, and the item if it holds a channel.

@@ -12,21 +12,26 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tenure_core::config::Principal;
 use tenure_core::ids::{TraceId, ZoneId};
+use tenure_core::limits::REQUEST_PATIENCE;
 use tenure_core::machine::answer::Answer;
 use tenure_core::machine::command::Client;
-use tenure_core::node::input::{Admin, Ask, Proof, Request};
+use tenure_core::node::input::{Admin, Ask, Proof, Query, Request, Timing};
 use tenure_core::node::output::{Failure, Reply};
+use tenure_core::time::HostTime;
 use tenure_core::token::PublicKey;
-use tenure_host::{Conn, Full, NodeSender, Replies, Stopped};
+use tenure_host::{ArrivalClock, Conn, Full, NodeSender, Replies, Stopped};
 use tenure_rt::sync::Notify;
 use tenure_rt::{JoinHandle, clock, lock, spawn};
 
 /// The pause before a failed release is repeated.
 const AGAIN_PAUSE: Duration = Duration::from_millis(250);
+/// How long a client's request waits for its first reply. A node that runs answers earlier.
+const REPLY_PATIENCE: Duration = REQUEST_PATIENCE.saturating_add(Duration::from_secs(1));
 
 /// The connection to the node for all requests of this listener.
 pub(crate) struct Gateway {
     conn: Conn,
+    arrivals: ArrivalClock,
     shared: Arc<GatewayState>,
 }
 
@@ -103,7 +108,7 @@ impl ReplySlot {
     }
 }
 
-/// The node stopped before it answered.
+/// The node stopped before it answered, or did not answer in time.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct NoAnswer;
 
@@ -116,14 +121,25 @@ impl Gateway {
             batch: Vec::new(),
         };
         let conn = sender.open(Box::new(mail)).await?;
-        let gateway = Arc::new(Self { conn, shared });
+        let arrivals = ArrivalClock::start();
+        let gateway = Arc::new(Self {
+            conn,
+            arrivals,
+            shared,
+        });
         let sorting = spawn(sort_mail(Arc::clone(&gateway)));
         Ok((gateway, sorting))
     }
 
     /// Sends a request to the node.
-    pub(crate) fn call(&self, request: Request) -> Result<Call<'_>, Full> {
+    pub(crate) fn call(&self, mut request: Request) -> Result<Call<'_>, Full> {
+        request.timing.arrived = Some(self.arrivals.earliest());
         let mut call = self.new_call(&request);
+        let may_take_long = matches!(
+            request.ask.inner(),
+            Ask::Watch(_) | Ask::Read(Query::Snapshot)
+        );
+        call.reply_by = (!may_take_long).then(|| clock::now().plus(REPLY_PATIENCE));
         let sent = self.conn.request(call.number, request);
         // The host must not hear of a disconnect from a call that it does not know.
         call.is_over = sent.is_err();
@@ -140,6 +156,7 @@ impl Gateway {
             trace: TraceId::default(),
             from: None,
             claimant: None,
+            timing: Timing::default(),
             ask,
         };
         let mut call = self.new_call(&request);
@@ -161,6 +178,7 @@ impl Gateway {
             number,
             is_over: false,
             returns: false,
+            reply_by: None,
             key: None,
         }
     }
@@ -199,6 +217,8 @@ pub(crate) struct Call<'a> {
     number: u64,
     is_over: bool,
     returns: bool,
+    /// When the first reply is overdue, because the node's thread is blocked.
+    reply_by: Option<HostTime>,
     /// The caller's public key, to which the token of the grant is bound, if any.
     pub(crate) key: Option<PublicKey>,
 }
@@ -206,7 +226,14 @@ pub(crate) struct Call<'a> {
 impl Call<'_> {
     /// The next reply. After "queued" there is another one.
     pub(crate) async fn reply(&mut self) -> Result<Reply, NoAnswer> {
-        poll_fn(|context| self.poll_reply(context)).await
+        let patience = self.reply_by.map(|end| end.since(clock::now()));
+        let reply = poll_fn(|context| self.poll_reply(context));
+        let reply = match patience {
+            Some(patience) => clock::timeout(patience, reply).await.ok_or(NoAnswer)?,
+            None => reply.await,
+        };
+        self.reply_by = None;
+        reply
     }
 
     fn poll_reply(&mut self, context: &Context<'_>) -> Poll<Result<Reply, NoAnswer>> {

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::pin::Pin;
 use tenure_core::wire::codes::{
     BAD_PROOF, BAD_VALUE, BUSY, CONFIG_MOVED, CONFIG_UNFIT, Code, DISK_FULL, FORBIDDEN, FORGOTTEN,
-    INVALID, INVALID_COMMAND_BODY, MISSING, NO_QUORUM, NOT_FOUND, NOT_READY, OUTCOME_UNKNOWN,
+    INVALID, INVALID_COMMAND_BODY, LATE, MISSING, NO_QUORUM, NOT_FOUND, NOT_READY, OUTCOME_UNKNOWN,
     QUOTA, REQUEST_ID_REUSED, SESSION_BUSY, SESSION_GONE, TOO_LONG, UNAUTHENTICATED, UNKNOWN_FIELD,
     UNKNOWN_ZONE, UNSUPPORTED_MEDIA_TYPE,
 };
@@ -197,7 +197,10 @@ impl ApiOperation {
         let of_fields = IN_HEADER.iter();
         let of_fields = of_fields.filter(|(field, _)| self.fields.contains(field));
         let of_fields = of_fields.map(|(_, header)| *header);
-        of_fields.chain(self.headers.iter().copied())
+        let of_changes = (self.method != "GET").then_some("Sent-After");
+        of_fields
+            .chain(self.headers.iter().copied())
+            .chain(of_changes)
     }
 
     /// The names in the braces of the path.
@@ -212,7 +215,7 @@ impl ApiOperation {
         let (is_change, has_fields) = (self.method != "GET", self.has_fields());
         let is_of_zone = is_of_zone(self.path);
         let changes_config = has("If-Match") && !is_of_zone;
-        let sets: [(bool, &[Code]); 13] = [
+        let sets: [(bool, &[Code]); 14] = [
             (is_of_zone, &[UNKNOWN_ZONE]),
             (has_fields, &[BAD_VALUE, UNKNOWN_FIELD]),
             (has_fields && is_change, &[INVALID, INVALID_COMMAND_BODY]),
@@ -222,6 +225,7 @@ impl ApiOperation {
             (has("Idempotency-Key"), &[REQUEST_ID_REUSED, QUOTA]),
             (self.fields.contains(&"seq"), &[FORGOTTEN, SESSION_BUSY]),
             (is_change, OF_CHANGES),
+            (has("Sent-After"), &[BAD_VALUE, LATE]),
             (changes_config, &[CONFIG_MOVED, CONFIG_UNFIT]),
             (true, self.refuses),
             (is_of_zone, &[NOT_FOUND]),

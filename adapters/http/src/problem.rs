@@ -70,6 +70,8 @@ documents! {
         capacity?: Option<u32> = error.capacity,
         gate?: Option<u64> = error.gate,
         version?: Option<&'a str> = error.version.as_deref(),
+        /// The value of `Sent-After` with which a `late` request is repeated.
+        sent_after?: Option<u64> = error.slot.filter(|_| error.code == codes::LATE).map(Slot::get),
         retry_after_ms?: Option<u64> =
             error.is_worth_a_wait().then_some(u64::from(RETRY_AFTER_S) * 1_000),
         /// The ID of the failed request in the log.
@@ -127,6 +129,7 @@ pub(crate) fn status_of(code: Code) -> StatusCode {
         codes::FENCE_MISMATCH
         | codes::FENCE_CHANGED
         | codes::VERSION_MOVED
+        | codes::LATE
         | codes::FENCE_BEHIND => StatusCode::PRECONDITION_FAILED,
         codes::METHOD_NOT_ALLOWED => StatusCode::METHOD_NOT_ALLOWED,
         codes::UNSUPPORTED_MEDIA_TYPE => StatusCode::UNSUPPORTED_MEDIA_TYPE,
@@ -218,7 +221,11 @@ impl Problem {
 
     /// The log gave no answer.
     pub(crate) fn failed(failure: &Failure) -> Self {
-        Self::new(codes::of_failure(failure), failure.to_string())
+        let mut document = Document::new(codes::of_failure(failure), failure.to_string());
+        if let Failure::Late { slot } = failure {
+            document.slot = Some(*slot);
+        }
+        Self::Said(document)
     }
 
     /// Whether it has this code.

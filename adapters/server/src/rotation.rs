@@ -9,7 +9,7 @@ use std::time::Duration;
 use tenure_core::config::{Config, Principal};
 use tenure_core::ids::{NodeId, TraceId, ZoneId};
 use tenure_core::machine::command::Client;
-use tenure_core::node::input::{Query, Request};
+use tenure_core::node::input::{Query, Request, Timing};
 use tenure_core::node::output::Reply;
 use tenure_core::node::{Second, Secrets};
 use tenure_host::{LogInstant, NodeSender, Published, Replies, Stopped};
@@ -256,6 +256,7 @@ async fn is_up_to_date(sender: &NodeSender) -> Result<bool, Stopped> {
         trace: TraceId::default(),
         from: None,
         claimant: None,
+        timing: Timing::default(),
         on_behalf_of: None,
         ask: Query::Config.ask(false),
     };

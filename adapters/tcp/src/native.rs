@@ -14,7 +14,7 @@ use tenure_core::node::output::{Failure, Reply};
 use tenure_core::time::HostTime;
 use tenure_core::wire::client::{Asked, ServerConnection, StreamError};
 use tenure_host::metrics::ConnectionRefusal;
-use tenure_host::{NodeSender, Published, Replies, log_refused_credential};
+use tenure_host::{ArrivalClock, NodeSender, Published, Replies, log_refused_credential};
 use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::duplex::{self, OutputLimits, ReadEnd, WriteEnd};
 use tenure_rt::net::{Incoming, Listener};
@@ -52,6 +52,7 @@ pub(crate) async fn serve_patiently(
     (sender, places): (NodeSender, ConnectionLimit),
     patience: Duration,
 ) {
+    let arrivals = ArrivalClock::start();
     loop {
         let (incoming, from) = listener.accept().await;
         if !config.now().takes_clients() {
@@ -65,8 +66,9 @@ pub(crate) async fn serve_patiently(
             continue;
         };
         let (config, sender, refused) = (config.clone(), sender.clone(), sender.refused().clone());
+        let arrivals = arrivals.clone();
         drop(spawn(async move {
-            match connection(incoming, from.ip(), (config, sender), patience).await {
+            match connection(incoming, from.ip(), (config, sender), arrivals, patience).await {
                 Ok(()) => {}
                 Err(CloseReason::Stream(error)) => {
                     refused.count(ConnectionRefusal::ClientGarbage);
@@ -124,6 +126,7 @@ struct NativeConnection {
     connection: Arc<Mutex<ServerConnection>>,
     config: Published,
     writer: WriteEnd,
+    arrivals: ArrivalClock,
 }
 
 impl NativeConnection {
@@ -152,6 +155,7 @@ async fn connection(
     incoming: Incoming,
     from: IpAddr,
     (config, sender): (Published, NodeSender),
+    arrivals: ArrivalClock,
     patience: Duration,
 ) -> Result<(), CloseReason> {
     let stream = incoming.greet().await?;
@@ -174,6 +178,7 @@ async fn connection(
         connection: Arc::new(Mutex::new(connection)),
         config,
         writer,
+        arrivals,
     };
     let conn = sender.open(Box::new(shared.clone())).await?;
     let ended = read((&shared, &caller), &mut reader, (from, &conn), patience).await;
@@ -240,13 +245,16 @@ async fn read(
         let take = |out: &mut BytesMut| {
             let mut connection = lock(&shared.connection);
             connection.prove(caller.user().principal());
+            connection.set_time(clock::now());
             read = connection.read(&shared.config.now(), &mut input, &mut asked, out);
         };
         if !shared.writer.say(take) {
             return Err(io::Error::from(io::ErrorKind::ConnectionAborted).into());
         }
+        let arrived = shared.arrivals.earliest();
         for Asked { number, request } in asked.drain(..) {
-            let request = named(request, from);
+            let mut request = named(request, from);
+            request.timing.arrived = Some(arrived);
             if conn.request(number, request).is_err() {
                 shared.reply(number, &Reply::Failed(Failure::Busy));
             }

@@ -150,20 +150,7 @@ impl Client {
                 self.session.keeping = None;
                 self.session_kept(sent, *ttl_ms, taken);
             }
-            (
-                Answer::Renewed {
-                    fence,
-                    ttl_ms,
-                    revoked_ms,
-                },
-                _,
-            ) => {
-                let (fence, terms) = (*fence, (*ttl_ms, *revoked_ms));
-                self.finish(pending.kind, Ok(reply));
-                if self.no_more_renewing(fence, id) {
-                    self.renewed(sent, fence, terms);
-                }
-            }
+            (Answer::Renewed { .. }, _) => self.on_renewed((id, pending.kind), sent, reply),
             (Answer::Granted(grant), Some(token)) => match pending.kind {
                 Purpose::Call(_) if pending.terms.by_proof => self.finish(pending.kind, Ok(reply)),
                 Purpose::Call(call) => {
@@ -189,6 +176,45 @@ impl Client {
         }
     }
 
+    fn on_renewed(
+        &mut self,
+        (id, kind): (RequestId, Purpose),
+        sent: HostTime,
+        reply: ServerMessage,
+    ) {
+        let ServerMessage::Decided {
+            answer:
+                Answer::Renewed {
+                    fence,
+                    ttl_ms,
+                    revoked_ms,
+                    renewal,
+                    ..
+                },
+            ..
+        } = reply
+        else {
+            return;
+        };
+        self.finish(kind, Ok(reply));
+        if self.no_more_renewing(fence, id) {
+            self.renewed(sent, fence, (ttl_ms, revoked_ms), renewal);
+        }
+    }
+
+    /// Sends a request again later. One that was late is in time with the index of the refusal.
+    fn retry(&mut self, id: RequestId, mut pending: PendingRequest, no: Rejection) {
+        let has_new_index = no.code == codes::LATE.number && no.slot != pending.sent_after;
+        pending.put_off(no);
+        let again_at = match has_new_index {
+            true => self.now,
+            false => self.now.plus(self.backoff(pending.tries)),
+        };
+        pending.again_at = Some(again_at);
+        self.wake_by(again_at);
+        self.pending.insert(id, pending);
+    }
+
     fn rejected(&mut self, id: RequestId, mut pending: PendingRequest, mut no: Rejection) {
         let now = self.now;
         let code = no.code;
@@ -197,7 +223,7 @@ impl Client {
         let (of, current) = (pending.session(), self.session.id());
         let is_of_current = current.is_some() && (of.is_none() || of == current);
         let gone = code == codes::SESSION_GONE.number && is_of_current;
-        let is_log_asked = no.slot.is_some();
+        let is_log_asked = no.slot.is_some() && code != codes::LATE.number;
         let loss = if no.hard { Loss::Killed } else { Loss::Session };
         match pending.kind {
             Purpose::KeepAlive => {
@@ -225,11 +251,7 @@ impl Client {
             }
             Purpose::Open if !later => self.session_refused(&no),
             Purpose::Open | Purpose::Call(_) | Purpose::Quiet if later => {
-                pending.put_off(no);
-                let delay = self.backoff(pending.tries);
-                pending.again_at = Some(now.plus(delay));
-                self.wake_by(now.plus(delay));
-                self.pending.insert(id, pending);
+                self.retry(id, pending, no)
             }
             Purpose::Open | Purpose::Call(_) | Purpose::Quiet => {
                 let in_doubt = pending.is_doubtful && !speaks_of_all(now, &pending, &no);
@@ -360,6 +382,7 @@ const fn is_of_rights(code: u16) -> bool {
 const fn is_for_now(code: u16) -> bool {
     is_full(code)
         || is_service_gone(code)
+        || code == codes::LATE.number
         || code == codes::TOO_FAST.number
         || code == codes::SESSION_BUSY.number
         || code == codes::UNPROVED_SESSION.number

@@ -10,9 +10,9 @@ use crate::limits::{
     HOLDER_BYTES_MAX, ITEM_BYTES_MAX, KEY_BYTES_MAX, LOCK_DELAY_MS_MAX, PRIORITY_MAX,
     REASON_BYTES_MAX, VALUE_BYTES_MAX,
 };
-use crate::machine::command::{Acquire, Force, Kill};
+use crate::machine::command::{self, Acquire, Force, Kill};
 use crate::machine::parts::Parts;
-use crate::node::input::{Ask, Convert, Proof, Query};
+use crate::node::input::{Ask, Convert, Proof, Query, Timing};
 use crate::time::HostTime;
 use crate::wire::client::Rejection;
 use alloc::boxed::Box;
@@ -76,7 +76,7 @@ impl Client {
             Want::Acquire { .. } => {
                 is_full || self.holds.len() >= HOLDS_MAX || self.pending.len() >= PENDING_MAX
             }
-            Want::Convert { .. } => is_full,
+            Want::Convert { .. } | Want::Renew { .. } => is_full,
         }
     }
 
@@ -103,6 +103,14 @@ impl Client {
                 let proof = self.proof_to_convert(fence, &parts)?;
                 Ok(Ask::Convert(proof.convert(parts, wait_ms)))
             }
+            Want::Renew {
+                proof,
+                ttl_ms,
+                follows,
+            } => {
+                terms.follows = follows;
+                self.ask_for(Want::Ask(Ask::Renew { proof, ttl_ms }), terms)
+            }
             Want::CloseSession => self.close(),
             Want::Ask(ask) => {
                 self.note_effect(&ask, terms)?;
@@ -122,6 +130,8 @@ impl Client {
             terms.aside = self.put_aside(proof.fence).map(Box::new);
         } else if let Ask::Renew { proof, ttl_ms } = ask {
             self.shorten(proof.fence, *ttl_ms);
+            let own = self.holds.get(&proof.fence).filter(|_| ttl_ms.is_some());
+            terms.follows = terms.follows.or(own.and_then(OwnGrant::renewal));
         } else if let Ask::Convert(convert) = ask {
             if self.holds.contains_key(&convert.fence) {
                 let what = "a grant of this client is converted by its guard";
@@ -252,8 +262,9 @@ impl Client {
 
     /// Gives a request a new id if it needs one before it is sent again, and returns its id. A
     /// renewal needs one so that its answer shows which attempt it belongs to. So does a claim that
-    /// stood back, because it must follow the request that it waited for, also on the next
-    /// connection.
+    /// stood back before its first send, because it must follow the request that it waited for, also
+    /// on the next connection. A claim that was sent keeps its id and its first time, since it may
+    /// have been granted.
     fn renumbered(&mut self, id: RequestId) -> RequestId {
         let again = |pending: &PendingRequest| {
             let renews = matches!(pending.ask, Ask::Renew { .. });
@@ -291,18 +302,12 @@ impl Client {
         if !may || pending.sent.is_some() || !is_due {
             return;
         }
-        let stands_back =
-            if let (Purpose::Call(_), Ask::Acquire(claim)) = (pending.kind, &pending.ask) {
-                // A claim that enters a grant would lose it again if that grant is about to be
-                // released.
-                self.given_up.meets(&claim.parts)
-                    || claim.reentrant && self.letting_go.meets(&claim.parts)
-            } else {
-                false
-            };
-        if stands_back {
+        if pending.has_outlived_its_key(self.now) {
+            return self.stop_retrying(id);
+        }
+        if self.must_wait(pending) {
             if let Some(pending) = self.pending.get_mut(&id) {
-                pending.stands_back = true;
+                pending.stands_back = pending.first_sent.is_none();
             }
             return;
         }
@@ -321,8 +326,14 @@ impl Client {
         pending.sent = Some(self.now);
         pending.again_at = None;
         let late_at = pending.late_at(self.settings.share());
+        pending.sent_after = (client != command::Client::None).then_some(self.log_index);
+        let timing = Timing {
+            arrived: None,
+            sent_after: pending.sent_after,
+            follows: pending.terms.follows,
+        };
         self.caller
-            .ask(id, &client, &pending.ask, &mut self.outgoing);
+            .ask_timed(id, &client, &pending.ask, timing, &mut self.outgoing);
         let renewed = match (&pending.ask, pending.kind) {
             (Ask::Renew { proof, .. }, _) => Some(proof.fence),
             (_, Purpose::Renewal(fence)) => Some(fence),
@@ -332,6 +343,29 @@ impl Client {
             hold.renewing = Some(id); // only the answer to this renewal counts
         }
         self.wake_by(late_at.unwrap_or(HostTime::MAX));
+    }
+
+    /// Whether a claim waits for the end of another request about its locks. One that was sent may
+    /// be what the other request waits for. A claim that enters a grant would lose it again if that
+    /// grant is about to be released.
+    fn must_wait(&self, pending: &PendingRequest) -> bool {
+        let (Purpose::Call(_), Ask::Acquire(claim)) = (pending.kind, &pending.ask) else {
+            return false;
+        };
+        pending.first_sent.is_none() && self.given_up.meets(&claim.parts)
+            || claim.reentrant && self.letting_go.meets(&claim.parts)
+    }
+
+    /// Ends a request with an unknown outcome, because it must not be sent again.
+    fn stop_retrying(&mut self, id: RequestId) {
+        let Some(pending) = self.pending.get_mut(&id) else {
+            return;
+        };
+        let (kind, aside) = (pending.kind, pending.terms.aside.take());
+        let failed = pending.failure(true);
+        self.give_up_aside(aside);
+        self.finish(kind, Err(failed));
+        self.drop_pending(id);
     }
 
     /// Whether a caller waits for a claim that has no answer.

@@ -35,6 +35,8 @@ pub(super) struct OwnGrant {
     last: Option<HostTime>,
     /// When to renew the lease next.
     renew_at: HostTime,
+    /// The number of the last renewal that was answered, or 0. `None` if the server counts none.
+    renewal: Option<u32>,
     /// Whether the client renews the lease.
     renews: bool,
     /// Whether the client must ask for the remaining time of a grant that it does not renew. The
@@ -75,6 +77,7 @@ impl OwnGrant {
             until: HostTime::MAX,
             last: None,
             renew_at: HostTime::MAX,
+            renewal: Some(0),
             renews: true,
             is_unsure: false,
             renewing: None,
@@ -91,6 +94,11 @@ impl OwnGrant {
             Life::Lease { ttl_ms } => Duration::from_millis(ttl_ms),
             Life::Static | Life::Fixed { .. } | Life::Session => Duration::MAX,
         }
+    }
+
+    /// The renewal that the next one follows.
+    pub(super) const fn renewal(&self) -> Option<u32> {
+        self.renewal
     }
 
     /// Whether no call has been answered with this grant.
@@ -236,6 +244,7 @@ impl Client {
             return self.answer(call, Err(Failed::TooLate));
         };
         (hold.token, hold.renewing, hold.converting) = (token, None, None);
+        hold.renewal = Some(0);
         let fence = grant.fence;
         (hold.fence, hold.last) = (fence, self.last_of(fence));
         let news = self.news_of(&hold);
@@ -346,10 +355,12 @@ impl Client {
         sent: HostTime,
         fence: Fence,
         (ttl_ms, revoked_ms): (u64, Option<u64>),
+        number: Option<u32>,
     ) {
         let Some(hold) = self.holds.get_mut(&fence) else {
             return;
         };
+        hold.renewal = number;
         let end = |ms| belief::until(sent, Duration::from_millis(ms));
         (hold.until, hold.last) = (end(ttl_ms), revoked_ms.map(end));
         // If an operator revoked the lease, the answer has the remaining time instead of the ttl.

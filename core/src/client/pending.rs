@@ -1,7 +1,8 @@
 //! A request without an answer, and what may have become of it.
 
 use super::{CallId, Failed, OwnGrant};
-use crate::ids::{Fence, RequestSeq, SessionId, TicketId};
+use crate::ids::{Fence, RequestSeq, SessionId, Slot, TicketId};
+use crate::limits::KEY_RETRY_MAX;
 use crate::machine::command;
 use crate::machine::parts::Parts;
 use crate::node::input::Ask;
@@ -46,13 +47,15 @@ pub(super) struct PendingRequest {
     /// The refusal that postponed the last attempt, if it had an answer.
     put_off_by: Option<Box<Rejection>>,
     pub(super) tries: u32,
+    /// The log index that the last attempt named.
+    pub(super) sent_after: Option<Slot>,
     pub(super) again_at: Option<HostTime>,
     pub(super) give_up: HostTime,
     pub(super) ticket: Option<TicketId>,
     /// Whether the server of the current connection has it in a queue.
     pub(super) is_queued: bool,
-    /// Whether it waited for the end of another request. It must then follow that request's
-    /// consequences.
+    /// Whether it waited for the end of another request before its first send. It must then follow
+    /// that request's consequences.
     pub(super) stands_back: bool,
     pub(super) terms: Terms,
 }
@@ -68,6 +71,8 @@ pub(super) struct Terms {
     pub(super) counts: bool,
     /// Whether it converts a grant that this client does not hold.
     pub(super) by_proof: bool,
+    /// The number of the renewal that this renewal follows.
+    pub(super) follows: Option<u32>,
     /// The grant that is being transferred.
     pub(super) aside: Option<Box<OwnGrant>>,
 }
@@ -83,6 +88,7 @@ impl PendingRequest {
             is_doubtful: false,
             put_off_by: None,
             tries: 0,
+            sent_after: None,
             again_at: None,
             give_up,
             ticket: None,
@@ -100,6 +106,20 @@ impl PendingRequest {
     /// caller.
     pub(super) const fn gives_back(&self) -> bool {
         self.ask.gives_back().is_some() || matches!(self.ask, Ask::CloseSession { .. })
+    }
+
+    /// Whether it ends a whole grant or session, which cannot happen twice.
+    const fn ends_grant_once(&self) -> bool {
+        self.gives_back() && !matches!(self.ask, Ask::Release { all: false, .. })
+    }
+
+    /// Whether another attempt could be executed a second time, because the log may have forgotten
+    /// the request's key. A second claim does no harm, since its answer shows the grant.
+    pub(super) fn has_outlived_its_key(&self, now: HostTime) -> bool {
+        let has_key = matches!(self.client, Some(command::Client::Key(_)));
+        let is_old = |sent| now.since(sent) >= KEY_RETRY_MAX;
+        let may_repeat = !self.terms.counts || self.is_claim() || self.ends_grant_once();
+        has_key && !may_repeat && self.is_doubtful && self.first_sent.is_some_and(is_old)
     }
 
     /// Whether it may have changed something, or may still do so.

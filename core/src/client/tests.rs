@@ -23,6 +23,7 @@ mod checked;
 mod convert;
 mod doubt;
 mod elsewhere;
+mod late;
 mod later;
 mod nearest;
 mod reenter;
@@ -308,6 +309,8 @@ fn renewed(ttl_ms: u64) -> Reply {
         fence,
         ttl_ms,
         revoked_ms: None,
+        renewal: None,
+        remaining_ms: None,
     };
     decided(answer, None)
 }

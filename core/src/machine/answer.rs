@@ -99,10 +99,14 @@ schema! { answers [
     Renewed {
         /// The fence of the grant.
         fence: Fence,
-        /// How long it lives from this answer on, in agreed time.
+        /// How long it lives at least from this answer on, in agreed time.
         ttl_ms: u64,
         /// The latest end of a revoked grant, in milliseconds. Renewals do not extend it.
         revoked_ms: Option<u64>,
+        /// The number of this renewal, from 1. `None` below `Level::SENDER_TIME`.
+        renewal: Option<u32>,
+        /// The time until the end that was promised before, if that is later and stays.
+        remaining_ms: Option<u64>,
     },
     /// The session was kept alive, with its grants.
     KeptAlive {

@@ -89,6 +89,8 @@ const CONFIGURE: u16 = 9;
 const VALID: u16 = 26;
 /// The same envelope for a command of a user, with the configuration that allowed it.
 const CHECKED: u16 = 29;
+/// The same envelope for a renewal that names its predecessor.
+const FOLLOWING: u16 = 38;
 
 /// Defines how operations are encoded and decoded. Each row has the number of a format, the
 /// operations that it is for, and their values in the order of the body. The operations are a
@@ -153,11 +155,21 @@ pub fn encode(command: &Command) -> Bytes {
         let mut valid = Vec::with_capacity(body.len() + 32);
         command.validity.until.put(&mut valid);
         command.validity.follows.put(&mut valid);
-        let checked = command.validity.checked;
-        checked.iter().for_each(|checked| checked.put(&mut valid));
+        let envelope = match (command.validity.renewal, command.validity.checked) {
+            (Some(renewal), checked) => {
+                renewal.put(&mut valid);
+                checked.put(&mut valid);
+                FOLLOWING
+            }
+            (None, Some(checked)) => {
+                checked.put(&mut valid);
+                CHECKED
+            }
+            (None, None) => VALID,
+        };
         number.put(&mut valid);
         put_bytes(&body, &mut valid);
-        (number, body) = (checked.map_or(VALID, |_| CHECKED), valid);
+        (number, body) = (envelope, valid);
     }
     let mut encoded = Vec::with_capacity(body.len() + command.principal.len() + 64);
     command.zone.put(&mut encoded);
@@ -205,9 +217,9 @@ pub fn decode_header(command: &Bytes) -> Result<Header, CodecError> {
         body: LogField::take(&mut from)?,
     };
     from.end()?;
-    if matches!(header.number, VALID | CHECKED)
+    if matches!(header.number, VALID | CHECKED | FOLLOWING)
         && let Ok((validity, number, body)) = decode_valid(header.number, &header.body)
-        && !matches!(number, VALID | CHECKED)
+        && !matches!(number, VALID | CHECKED | FOLLOWING)
     {
         (header.validity, header.number, header.body) = (validity, number, body);
     }
@@ -219,9 +231,14 @@ fn decode_valid(number: u16, body: &Bytes) -> Result<(Validity, u16, Bytes), Cod
     let validity = Validity {
         until: LogField::take(&mut from)?,
         follows: LogField::take(&mut from)?,
-        checked: (number == CHECKED)
+        renewal: (number == FOLLOWING)
             .then(|| LogField::take(&mut from))
             .transpose()?,
+        checked: match number {
+            FOLLOWING => LogField::take(&mut from)?,
+            CHECKED => Some(LogField::take(&mut from)?),
+            _ => None,
+        },
     };
     let command = (
         validity,

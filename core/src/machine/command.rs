@@ -53,10 +53,12 @@ pub struct Validity {
     /// The agreed time until which the command may take effect. Its server tells the client by then
     /// that the outcome is unknown.
     pub until: ClusterTime,
-    /// Only for a renewal that would shorten a lease: the lease's end as the renewing server knew
-    /// it. If another renewal came in between, the lease keeps the end that it got from that one,
-    /// and the answer states the requested ttl. `None` sets the end in any case.
+    /// Below `Level::SENDER_TIME`, a renewal shortens a lease only if this is the lease's end, or
+    /// `None`. Otherwise it changes nothing, and the answer states the requested ttl.
     pub follows: Option<ClusterTime>,
+    /// From `Level::SENDER_TIME` on, a renewal shortens a lease only if this is the number of the
+    /// lease's last renewal.
+    pub renewal: Option<u32>,
     /// The configuration by which the server checked the rights of a user. The command is outdated
     /// if users or rights have changed since.
     pub checked: Option<ChangeId>,
@@ -67,6 +69,7 @@ impl Validity {
     pub const ALWAYS: Self = Self {
         until: ClusterTime::MAX,
         follows: None,
+        renewal: None,
         checked: None,
     };
 }

@@ -6,12 +6,13 @@ use super::command::{CommandId, Life, Mode};
 use super::history::What;
 use super::holder_counts::PackedMode;
 use super::key::{Key, is_counter};
+use super::level::Level;
 use super::list::RingLinks;
 use super::parts::Parts;
 use super::queue_key::QueueKey;
 use super::state::{
-    Expiry, Grant, GrantOptions, GrantState, Hold, Lock, Request, Session, Ticket, TicketAction,
-    Told,
+    Expiry, Grant, GrantOptions, GrantState, Hold, Lease, Lock, Request, Session, Ticket,
+    TicketAction, Told,
 };
 use super::table::Ref;
 use crate::ids::{Fence, ZoneId};
@@ -154,12 +155,13 @@ impl Machine {
 
     fn expiry_of(&self, terms: &GrantTerms, at: Ref<Grant>) -> Expiry {
         match (terms.options.life, terms.session) {
-            (Life::Lease { ttl_ms }, _) => Expiry::Lease {
+            (Life::Lease { ttl_ms }, _) => Expiry::Lease(Lease {
                 deadline: terms
                     .deadline
                     .unwrap_or_else(|| self.stamp.plus(Duration::from_millis(ttl_ms))),
                 ttl_ms: u32::try_from(ttl_ms).unwrap_or(u32::MAX),
-            },
+                renewal: (self.level >= Level::SENDER_TIME).then_some(0),
+            }),
             (Life::Static, _) => Expiry::Static {
                 until: terms.deadline.unwrap_or(ClusterTime::MAX),
             },

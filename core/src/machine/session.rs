@@ -4,29 +4,19 @@ use super::answer::{Answer, Event, Refusal, Table as Limited};
 use super::command::{Command, Operation};
 use super::connections::SessionConnections;
 use super::hold::millis;
-use super::key::Key;
 use super::level::Level;
 use super::operate::capped;
-use super::state::{Ending, Expiry, Grant, Session, Work};
+use super::state::{Ending, Session, Work};
 use super::table::Ref;
 use super::{Machine, Origin};
 use crate::config::Access;
 use crate::hash::hash64;
-use crate::ids::{Fence, RequestSeq, SessionId, ZoneId};
+use crate::ids::{RequestSeq, SessionId, ZoneId};
 use crate::time::ClusterTime;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::time::Duration;
-
-impl Grant {
-    /// Sets the end and the ttl of a lease.
-    fn renew(&mut self, deadline: ClusterTime, ttl_ms: u32) {
-        if let Some(expiry) = self.expiry_mut() {
-            *expiry = Expiry::Lease { deadline, ttl_ms };
-        }
-    }
-}
 
 impl Machine {
     /// Finds a live session by its id.
@@ -175,60 +165,13 @@ impl Machine {
     /// stored answers (rule 15).
     pub(super) fn renew(&mut self, command: &Command, clock: ClusterTime) -> Answer {
         let renewed = if let Operation::Renew { key, fence, ttl_ms } = &command.operation {
-            let follows = command.validity.follows;
-            self.renew_lease((command.zone, key, *fence), *ttl_ms, follows, clock)
+            self.renew_lease(command, (key, *fence), *ttl_ms, clock)
         } else if let Operation::KeepAlive { session } = &command.operation {
             self.keep_alive(command, *session, clock)
         } else {
             panic!("only renewals go before the clock")
         };
         renewed.unwrap_or_else(Answer::Refused)
-    }
-
-    /// When a lease ends if it is not renewed.
-    pub(crate) fn lease_end(&self, zone: ZoneId, key: &Key, fence: Fence) -> Option<ClusterTime> {
-        let (_, deadline, _) = self.plan_renewal(zone, key, fence).ok()?;
-        Some(deadline)
-    }
-
-    /// Returns the lease that a renewal extends, with its end and its ttl. Changes nothing.
-    pub(super) fn plan_renewal(
-        &self,
-        zone: ZoneId,
-        key: &Key,
-        fence: Fence,
-    ) -> Result<(Ref<Grant>, ClusterTime, u32), Refusal> {
-        let at = self.living_grant(zone, key, fence)?;
-        match self.grants.at(at).expiry() {
-            Some(Expiry::Lease { deadline, ttl_ms }) => Ok((at, *deadline, *ttl_ms)),
-            Some(Expiry::Session { .. } | Expiry::Static { .. }) | None => Err(Refusal::NotLeased),
-        }
-    }
-
-    fn renew_lease(
-        &mut self,
-        (zone, key, fence): (ZoneId, &Key, Fence),
-        ttl_ms: Option<u64>,
-        follows: Option<ClusterTime>,
-        clock: ClusterTime,
-    ) -> Result<Answer, Refusal> {
-        let (at, deadline, ttl) = self.plan_renewal(zone, key, fence)?;
-        let revoked_until = self.grants.at(at).revoked_until();
-        let new = ttl_ms.map_or(ttl, |new| u32::try_from(new).unwrap_or(u32::MAX));
-        let ttl_ms = u64::from(new);
-        let until = clock.plus(Duration::from_millis(ttl_ms));
-        // Another renewal extended the lease further in the meantime. The holder keeps that longer
-        // time.
-        let is_late = until < deadline && follows.is_some_and(|known| known != deadline);
-        if !is_late {
-            self.grants.change(at, |grant| grant.renew(until, new));
-        }
-        let revoked_ms = revoked_until.map(|until| millis(until.since(clock)));
-        Ok(Answer::Renewed {
-            fence,
-            ttl_ms: ttl_ms.min(revoked_ms.unwrap_or(u64::MAX)),
-            revoked_ms,
-        })
     }
 
     fn keep_alive(

@@ -102,10 +102,7 @@ pub(super) enum GrantState {
 /// How long a grant lasts, as the client requested.
 #[derive(Clone, Debug)]
 pub(super) enum Expiry {
-    Lease {
-        deadline: ClusterTime,
-        ttl_ms: u32,
-    },
+    Lease(Lease),
     Session {
         session: Ref<Session>,
         beside: RingLinks<Grant>,
@@ -114,6 +111,16 @@ pub(super) enum Expiry {
     Static {
         until: ClusterTime,
     },
+}
+
+/// The term of a lease.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Lease {
+    pub(super) deadline: ClusterTime,
+    pub(super) ttl_ms: u32,
+    /// The number of its last renewal, or 0. `None` below `Level::SENDER_TIME`, and until the first
+    /// renewal from there on: uncounted renewals may have followed the grant.
+    pub(super) renewal: Option<u32>,
 }
 
 /// A static grant, and the requests that were answered with it (`undelivered.rs`).
@@ -380,7 +387,7 @@ impl Expiry {
     /// The deadline of a lease, or of a static lock that has one. Otherwise `ClusterTime::MAX`.
     const fn deadline(&self) -> ClusterTime {
         match self {
-            Self::Lease { deadline, .. } => *deadline,
+            Self::Lease(lease) => lease.deadline,
             Self::Static { until } => *until,
             Self::Session { .. } => ClusterTime::MAX,
         }
@@ -418,7 +425,7 @@ impl Grant {
     /// How long it lasts, as the client requested.
     pub(super) fn life(&self) -> Life {
         match self.expiry() {
-            Some(Expiry::Lease { ttl_ms, .. }) => Life::Lease {
+            Some(Expiry::Lease(Lease { ttl_ms, .. })) => Life::Lease {
                 ttl_ms: u64::from(*ttl_ms),
             },
             Some(Expiry::Session { .. }) => Life::Session,
@@ -442,7 +449,7 @@ impl Grant {
     pub(super) fn session(&self) -> Option<Ref<Session>> {
         match self.expiry()? {
             Expiry::Session { session, .. } => Some(*session),
-            Expiry::Lease { .. } | Expiry::Static { .. } => None,
+            Expiry::Lease(_) | Expiry::Static { .. } => None,
         }
     }
 
@@ -531,6 +538,6 @@ impl Ticket {
 
 const _: () = {
     assert!(size_of::<Option<Lock>>() == 32);
-    assert!(size_of::<Option<Grant>>() == 72);
+    assert!(size_of::<Option<Grant>>() == 80);
     assert!(size_of::<Option<Hold>>() == 24);
 };

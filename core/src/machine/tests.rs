@@ -38,6 +38,7 @@ mod modes;
 mod once;
 mod quota;
 mod reenter;
+mod renewal;
 mod revoke;
 mod sessions;
 mod settle;

@@ -79,6 +79,8 @@ impl Machine {
             fence,
             ttl_ms: millis(end.unwrap_or(ClusterTime::MAX).since(self.stamp)),
             revoked_ms: None,
+            renewal: None,
+            remaining_ms: None,
         })
     }
 
@@ -136,7 +138,7 @@ impl Machine {
                 self.grants.disown(at, &mut self.sessions);
                 Vec::new()
             }
-            GrantState::Held(Expiry::Lease { .. } | Expiry::Static { .. })
+            GrantState::Held(Expiry::Lease(_) | Expiry::Static { .. })
             | GrantState::Revoked(_)
             | GrantState::Lost { .. } => return,
         };

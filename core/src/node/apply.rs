@@ -101,6 +101,8 @@ impl Node {
     pub(super) fn apply(&mut self, slot: Slot, entry: &Entry) {
         let mut events = Vec::new();
         let change = self.machine.shared().mark().change;
+        self.entry_times
+            .record(self.machine.applied(), self.machine.stamp());
         self.machine.apply(slot, entry, &mut events);
         if self.replica.has_made(slot) {
             let ended = self.machine.ended().iter().copied();

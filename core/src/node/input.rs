@@ -24,8 +24,10 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use core::net::IpAddr;
 pub use proved::{Convert, Proof, Verify, claim_said, said};
+pub use timing::Timing;
 
 mod proved;
+mod timing;
 
 /// Something that happened outside of the node.
 ///
@@ -185,6 +187,8 @@ pub struct Request {
     pub from: Option<IpAddr>,
     /// The key that a claim names, with its signature of the claim. None if the claim is not signed.
     pub claimant: Option<Box<Bound>>,
+    /// When the request was sent and received.
+    pub timing: Timing,
     /// The operation.
     pub ask: Ask,
 }

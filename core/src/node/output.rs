@@ -2,7 +2,7 @@
 
 use super::input::Token;
 pub use super::rights::{Audited, DeniedTarget, Finding, Forbidden, UserTooFast};
-use crate::config::{Config, ConfigVersion, Membership, Right, Shared, Unauthenticated};
+use crate::config::{Config, ConfigVersion, Membership, Right, Shared};
 use crate::ids::{
     Ballot, ChangeId, Epoch, Fence, NodeId, RecordNo, Seed, SessionId, Slot, SnapshotId, Tag,
     TraceId,
@@ -25,6 +25,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::time::Duration;
+pub use failure::Failure;
+
+mod failure;
 
 /// Something that the host does for the node. Outputs to one destination (a peer, a connection, the
 /// log) must be done in their order. Those to different destinations may be done in any order, or
@@ -550,48 +553,4 @@ pub enum NotReady {
         /// The number of this server.
         node: NodeId,
     },
-}
-
-/// Why a request got no answer from the log.
-#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-pub enum Failure {
-    /// A queue is full. Nothing was changed.
-    #[error("the server is busy; nothing was changed")]
-    Busy,
-    /// The zone has reached the number of claims and sessions that it may begin per second. Nothing
-    /// was changed.
-    #[error("the zone begins too much in a second; nothing was changed")]
-    TooFast,
-    /// The user has started as many changes in this second as allowed. Nothing was changed.
-    #[error("{0}")]
-    UserTooFast(Box<UserTooFast>),
-    /// The disk of this server, or of the leader, is full. New work is refused, and existing grants
-    /// are served as long as there is any space. Nothing was changed.
-    #[error("the disk of this server is full; nothing was changed")]
-    DiskFull,
-    /// This server takes no clients. Another one may. Nothing was changed.
-    #[error("the server is not ready; nothing was changed: {0}")]
-    NotReady(NotReady),
-    /// There was no leader or no quorum in time. Nothing was changed.
-    #[error("no quorum serves; nothing was changed")]
-    NoQuorum,
-    /// The request was proposed, and no answer came in time. It may have been done, or may be done
-    /// later.
-    #[error("no answer in time; it may have happened or may yet")]
-    Unknown,
-    /// The token or secret is wrong. Nothing was changed.
-    #[error("the proof is wrong")]
-    BadProof,
-    /// The request is out of bounds. Nothing was changed.
-    #[error("the request is not valid: {0}")]
-    Invalid(&'static str),
-    /// The client is not authenticated. Nothing was changed.
-    #[error("{0}")]
-    Unauthenticated(Unauthenticated),
-    /// The user has no right to do this. Nothing was changed.
-    #[error("{0}")]
-    Forbidden(Box<Forbidden>),
-    /// There is no zone with this name. Only a user who may see all zones gets this answer.
-    #[error("there is no such zone")]
-    NoSuchZone,
 }

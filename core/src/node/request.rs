@@ -2,6 +2,7 @@
 //! answers.
 
 use super::Node;
+use super::deadlines::Deadline;
 use super::input::{Admin, Ask, Convert, Proof, Query, Request, Watch, said};
 use super::output::{Failure, Guessed, OperatorEvent, Reply};
 use super::pending::{ProposedCommand, ReplyTo};
@@ -14,7 +15,7 @@ use crate::machine::command::{self, Client, Command, Operation, Validity};
 use crate::machine::identifier::canonical;
 use crate::machine::level::Level;
 use crate::machine::schema::schema;
-use crate::time::HostTime;
+use crate::time::{ClusterTime, HostTime};
 use crate::token::Act;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -25,21 +26,40 @@ const NOT_EXPLAINED: &str = "only a request that changes something can be explai
 impl Node {
     pub(super) fn request(&mut self, tag: Tag, request: Request) {
         let zone = request.zone;
-        let result = self.authorize(&request).and_then(|user| {
-            // After the rights, so that a stranger cannot make the server check signatures.
-            if request.is_signed_wrongly() {
-                return Err(Failure::BadProof.into());
-            }
-            if let Ask::Explain { ask, is_stale } = request.ask {
-                let ask = *ask;
-                self.explain(tag, (Request { ask, ..request }, user), is_stale)
-            } else {
-                self.serve(tag, (request, user))
-            }
-        });
-        if let Err(stop) = result {
+        if let Err(stop) = self.accept(tag, request) {
             self.stop(tag, zone, stop);
         }
+    }
+
+    fn accept(&mut self, tag: Tag, request: Request) -> Result<(), Stop> {
+        self.check_arrival(&request)?;
+        let deadline = self.deadline(&request);
+        let user = if deadline == Deadline::MISSED {
+            self.authorize_unlogged(&request)?
+        } else {
+            self.authorize(&request)?
+        };
+        if deadline == Deadline::MISSED && self.has_recent_entry() {
+            return Err(self.late().into());
+        }
+        // After the rights, so that a stranger cannot make the server check signatures.
+        if request.is_signed_wrongly() {
+            return Err(Failure::BadProof.into());
+        }
+        if let Ask::Explain { ask, is_stale } = request.ask {
+            let ask = *ask;
+            self.explain(tag, (Request { ask, ..request }, user), is_stale)
+        } else {
+            self.serve(tag, (request, user), deadline)
+        }
+    }
+
+    /// Checks the rights of a request, but writes only a refusal to the audit log.
+    fn authorize_unlogged(&mut self, request: &Request) -> Result<Bytes, Stop> {
+        let before = self.out.len();
+        let user = self.authorize(request)?;
+        self.out.truncate(before);
+        Ok(user)
     }
 
     /// Answers a request that is not proposed.
@@ -56,13 +76,23 @@ impl Node {
         self.reply(tag, reply);
     }
 
-    fn serve(&mut self, tag: Tag, (request, user): (Request, Bytes)) -> Result<(), Stop> {
+    fn serve(
+        &mut self,
+        tag: Tag,
+        (request, user): (Request, Bytes),
+        deadline: Deadline,
+    ) -> Result<(), Stop> {
+        let arrived = self.arrival(&request);
         let Request { zone, ask, .. } = &request;
         let zone = *zone;
         if let Ask::Admin(Admin::HandOver { to }) = ask {
             self.replica.on_hand_over(self.now, *to, &mut self.effects);
         }
-        let rates = self.rates_for(&user, (zone, client_of(&user, request.client)), ask);
+        let rates = if deadline == Deadline::MISSED {
+            Vec::new() // its retry counts
+        } else {
+            self.rates_for(&user, (zone, client_of(&user, request.client)), ask)
+        };
         self.attach_early(zone, tag, ask);
         let identity = request.identity();
         let by = (&identity, zone);
@@ -77,12 +107,14 @@ impl Node {
                     client: client_of(&user, request.client),
                     identity,
                     to_check,
+                    deadline,
+                    follows: request.timing.follows,
                     is_request: true,
                     converts: matches!(operation, Operation::Convert(_)),
                     returns: false,
                     trace: request.trace,
                 };
-                self.propose(caller, user, (operation, rates))?;
+                self.propose(caller, user, (operation, rates), arrived)?;
             }
             Handling::Read(query) => self.read(tag, by, query)?,
             Handling::Look(query) => self.reply_to(tag, by, &query, self.machine.stamp()),
@@ -256,6 +288,7 @@ impl Node {
         caller: ReplyTo,
         user: Bytes,
         (operation, rates): (Operation, Vec<Rate>),
+        arrived: HostTime,
     ) -> Result<(), Failure> {
         self.check_leader()?;
         if self.pending.is_full(&self.limits.queues) {
@@ -264,7 +297,7 @@ impl Node {
         }
         let command = self.command(caller.zone, (user, caller.client), operation)?;
         self.count_request(caller.zone, rates)?;
-        self.propose_in_time(command, caller, self.now);
+        self.propose_in_time(command, caller, arrived);
         Ok(())
     }
 
@@ -284,19 +317,14 @@ impl Node {
         }
         let agreed = self.agreed_time();
         let left = REQUEST_PATIENCE.saturating_sub(self.now.since(born));
-        let follows = if let Operation::Renew { key, fence, .. } = &command.operation {
-            // A retry keeps the end of the lease that this server knew at the first attempt. If the
-            // server does not know the lease yet, the renewal cannot shorten it.
-            let known = || self.machine.lease_end(command.zone, key, *fence);
-            let follows = command.validity.follows.or_else(known);
-            Some(follows.unwrap_or_default())
-        } else {
-            None
-        };
+        let renews = matches!(command.operation, Operation::Renew { .. });
+        let counts_renewals = self.machine.level() >= Level::SENDER_TIME;
         let known = self.machine.shared().mark().change;
         Validity {
-            until: agreed.plus(left),
-            follows,
+            until: agreed.plus(left).min(caller.deadline.time()),
+            // No lease has this end, so the earlier rules never shorten one.
+            follows: (renews && !counts_renewals).then_some(ClusterTime::ZERO),
+            renewal: caller.follows.filter(|_| renews && counts_renewals),
             checked: caller.to_check.is_some().then_some(known),
         }
     }
@@ -310,6 +338,9 @@ impl Node {
         let is_in_time = self.now.since(born) < REQUEST_PATIENCE;
         match (checked, codec::decode(&waiting.command)) {
             (Some(Err(stop)), _) => self.stop(tag, caller.zone, stop),
+            _ if caller.deadline.time() < self.machine.stamp() => {
+                self.stop(tag, caller.zone, self.late().into());
+            }
             (_, Ok(command)) if is_in_time => {
                 self.propose_in_time(command, caller.clone(), born);
             }
@@ -319,9 +350,7 @@ impl Node {
 
     /// Checks a request as if it were new, but writes only a refusal to the audit log.
     fn check_again(&mut self, request: &Request) -> Result<(), Stop> {
-        let before = self.out.len();
-        self.authorize(request)?;
-        self.out.truncate(before);
+        self.authorize_unlogged(request)?;
         // `authorize` passes what `plan` refuses.
         let by = (&request.identity(), request.zone);
         self.plan(by, request.ask.clone()).map(drop)
@@ -348,6 +377,8 @@ impl Node {
                 on_behalf_of: None,
             },
             to_check: None,
+            deadline: Deadline::NONE,
+            follows: None,
             is_request: false,
             converts: false,
             returns: false,

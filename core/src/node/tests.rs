@@ -9,7 +9,7 @@ use crate::machine::answer::Answer;
 use crate::machine::command::{Acquire, Client, Life, Mode};
 use crate::machine::key::Key;
 use crate::machine::parts::Parts;
-use crate::node::input::{Ask, Query, Request};
+use crate::node::input::{Ask, Query, Request, Timing};
 use crate::node::output::{Failure, Reply};
 use crate::replica::message::Message;
 use crate::replica::record::{Record, RecoveredEntry};
@@ -462,6 +462,7 @@ impl World {
             trace: TraceId::default(),
             from: None,
             claimant: None,
+            timing: Timing::default(),
             ask,
         };
         (tag, Input::Request { tag, request })

@@ -25,6 +25,7 @@ mod claim;
 mod client_connection;
 mod events;
 mod metadata;
+mod proved_sessions;
 mod registers;
 mod requests;
 mod server_connection;

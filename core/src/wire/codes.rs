@@ -183,6 +183,8 @@ codes! {
     UNAUTHENTICATED = 209 "unauthenticated" lasting NotApplied,
     /// The user has no right to this.
     FORBIDDEN = 210 "forbidden" lasting NotApplied,
+    /// The log index that the request was sent after is too old. Repeat it with that of this answer.
+    LATE = 211 "late" retryable NotApplied,
 
     /// The server does not know this execute command.
     INVALID_COMMAND = 301 "invalid-command" lasting NotApplied,
@@ -265,12 +267,13 @@ pub const fn of_failure(failure: &Failure) -> Code {
         Failure::DiskFull => DISK_FULL,
         Failure::TooFast | Failure::UserTooFast(_) => TOO_FAST,
         Failure::NotReady(_) => NOT_READY,
-        Failure::NoQuorum => NO_QUORUM,
+        Failure::NoQuorum | Failure::Stalled => NO_QUORUM,
         Failure::Unknown => OUTCOME_UNKNOWN,
         Failure::BadProof => BAD_PROOF,
         Failure::Invalid(_) => INVALID,
         Failure::Unauthenticated(_) => UNAUTHENTICATED,
         Failure::Forbidden(_) => FORBIDDEN,
+        Failure::Late { .. } => LATE,
         Failure::NoSuchZone => UNKNOWN_ZONE,
     }
 }

@@ -335,6 +335,8 @@ impl Locks {
                 fence,
                 ttl_ms,
                 revoked_ms,
+                remaining_ms,
+                ..
             } => {
                 let live = self.live.get_mut(&(zone, *fence));
                 errors.check(live.is_some(), "only what stands is renewed", || {
@@ -359,7 +361,9 @@ impl Locks {
                         .validity
                         .follows
                         .is_none_or(|end| Some(end) == live.deadline);
-                    let kept = live.deadline.filter(|_| revoked_ms.is_some() || !knew);
+                    let kept = live
+                        .deadline
+                        .filter(|_| revoked_ms.is_some() || remaining_ms.is_some() || !knew);
                     live.deadline = kept.max(Some(end));
                 }
             }

@@ -14,7 +14,7 @@ use tenure_core::machine::command::Client as Named;
 use tenure_core::machine::command::{Acquire, Configure, Life, Mode};
 use tenure_core::machine::key::{Key, KeyKind};
 use tenure_core::machine::parts::{Part, Parts};
-use tenure_core::node::input::{Admin, Ask, Proof, Query, Request, Token, Verify};
+use tenure_core::node::input::{Admin, Ask, Proof, Query, Request, Timing, Token, Verify};
 
 /// The most claims that a client has in progress.
 const CLAIMS_MAX: usize = 2;
@@ -483,6 +483,7 @@ impl Client {
             trace: TraceId::default(),
             from: None,
             claimant: None,
+            timing: Timing::default(),
             ask,
         };
         let op = Op {

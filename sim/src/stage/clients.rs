@@ -11,7 +11,7 @@ use tenure_core::ids::{RequestId, Tag, TraceId, ZoneId};
 use tenure_core::machine::command::{Acquire, Client, Life as Term, Mode};
 use tenure_core::machine::key::Key;
 use tenure_core::machine::parts::Parts;
-use tenure_core::node::input::{Ask, Input, Query, Request};
+use tenure_core::node::input::{Ask, Input, Query, Request, Timing};
 
 impl Stage {
     /// The connection of the client with this name, which stays the same.
@@ -41,6 +41,7 @@ impl Stage {
             trace: TraceId::default(),
             from: None,
             claimant: None,
+            timing: Timing::default(),
             ask: Ask::Acquire(Acquire {
                 wait_ms,
                 holder: Bytes::copy_from_slice(client.as_bytes()),
@@ -67,6 +68,7 @@ impl Stage {
             trace: TraceId::default(),
             from: None,
             claimant: None,
+            timing: Timing::default(),
             ask: Ask::Read(Query::Inspect { key: self.key() }),
         };
         self.note(number - 1, &format!("{client} asks who holds the lock"));

@@ -277,6 +277,16 @@ export interface components {
              */
             ttl_ms: number;
             /**
+             * Format: uint32
+             * @description The number of this renewal, from 1.
+             */
+            renewal?: number | null;
+            /**
+             * Format: uint64
+             * @description The lease keeps an end that is later than `ttl_ms`, after this time.
+             */
+            remaining_ms?: number | null;
+            /**
              * Format: uint64
              * @description An operator has revoked the grant, and it ends after this time.
              */
@@ -415,7 +425,7 @@ export interface components {
              * @description The error, for programs. The codes are the same in all protocols.
              * @enum {string}
              */
-            code: "held" | "wait-timeout" | "cancelled" | "not-held" | "not-leased" | "no-such-ticket" | "session-gone" | "identifier-in-use" | "session-busy" | "forgotten" | "request-id-reused" | "quota" | "config-moved" | "config-unfit" | "not-invited" | "invitation-used" | "invitation-over" | "has-capacity" | "no-permits" | "not-covered" | "entered" | "converting" | "upgrade-deadlock" | "deadlock" | "search-limit" | "fence-changed" | "no-such-session" | "revoked" | "tainted" | "version-moved" | "fence-behind" | "zone-closed" | "over" | "limited" | "no-such-limit" | "limit-conflict" | "no-item" | "no-such-item" | "item-taken" | "invalid-command-body" | "busy" | "no-quorum" | "outcome-unknown" | "bad-proof" | "invalid" | "disk-full" | "not-ready" | "too-fast" | "unauthenticated" | "forbidden" | "invalid-command" | "too-long" | "bad-stream" | "missing" | "bad-value" | "unknown-zone" | "wrong-cluster" | "unproved-session" | "unsupported" | "not-found" | "method-not-allowed" | "unknown-field" | "unsupported-media-type" | "fence-mismatch";
+            code: "held" | "wait-timeout" | "cancelled" | "not-held" | "not-leased" | "no-such-ticket" | "session-gone" | "identifier-in-use" | "session-busy" | "forgotten" | "request-id-reused" | "quota" | "config-moved" | "config-unfit" | "not-invited" | "invitation-used" | "invitation-over" | "has-capacity" | "no-permits" | "not-covered" | "entered" | "converting" | "upgrade-deadlock" | "deadlock" | "search-limit" | "fence-changed" | "no-such-session" | "revoked" | "tainted" | "version-moved" | "fence-behind" | "zone-closed" | "over" | "limited" | "no-such-limit" | "limit-conflict" | "no-item" | "no-such-item" | "item-taken" | "invalid-command-body" | "busy" | "no-quorum" | "outcome-unknown" | "bad-proof" | "invalid" | "disk-full" | "not-ready" | "too-fast" | "unauthenticated" | "forbidden" | "late" | "invalid-command" | "too-long" | "bad-stream" | "missing" | "bad-value" | "unknown-zone" | "wrong-cluster" | "unproved-session" | "unsupported" | "not-found" | "method-not-allowed" | "unknown-field" | "unsupported-media-type" | "fence-mismatch";
             /** @description Whether the same request may succeed later. */
             retryable: boolean;
             /**
@@ -438,6 +448,11 @@ export interface components {
             /** Format: uint64 */
             gate?: number | null;
             version?: string | null;
+            /**
+             * Format: uint64
+             * @description The value of `Sent-After` with which a `late` request is repeated.
+             */
+            sent_after?: number | null;
             /** Format: uint64 */
             retry_after_ms?: number | null;
             /** @description The ID of the failed request in the log. */

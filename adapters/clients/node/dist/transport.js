@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { TenureError, Unavailable, refusal } from "./errors.js";
+import { TenureError, Unavailable, hasCode, refusal } from "./errors.js";
 import { Server, Untrusted } from "./exchange.js";
 import { now } from "./time.js";
 /** After so much silence the client also asks the next server. It doubles each time. */
@@ -7,8 +7,8 @@ const SILENCE_MS = { first: 1000, most: 10_000 };
 /** The pause after all servers have failed. It doubles, too. */
 const PAUSE_MS = { first: 50, most: 500 };
 const OPEN_ATTEMPTS = 3;
-/** The servers remember an `Idempotency-Key` for a minute. */
-const KEY_MS = 50_000;
+/** The servers remember an `Idempotency-Key` for a minute, and a request takes effect within 10 s. */
+const KEY_MS = 49_000;
 const NO_SERVER = "no server listens (set `urls` or TENURE_URLS, or run `tenure serve --dev`)";
 /** The address of a lock within its zone. The names `.` and `..` need quotes there. */
 export function lockPath(name) {
@@ -24,6 +24,8 @@ export class Transport {
     #settings;
     #servers;
     #preferred = 0;
+    /** The `Lock-Index` of the last answer, by which the servers refuse a late copy. */
+    #index = "0";
     constructor(settings) {
         this.#settings = settings;
         this.#servers = settings.urls.map((url) => new Server(url, settings.ca));
@@ -44,17 +46,19 @@ export class Transport {
         }
     }
     async #repeat(request, patience, open) {
-        const [first, count] = [this.#preferred, this.#servers.length];
+        const count = this.#servers.length;
+        let first = this.#preferred;
         const last = now() + (request.wait ?? 0) + patience;
         const failures = new Map();
         let end = last;
         let silence = request.silence ?? SILENCE_MS.first;
         let rest = PAUSE_MS.first;
+        let index = this.#index;
         for (let turn = 0;; turn += 1) {
             request.signal?.throwIfAborted();
             if (open.length === OPEN_ATTEMPTS)
                 open.shift()?.closer.abort();
-            open.push(this.#attempt(this.#servers[(first + turn) % count], request));
+            open.push(this.#attempt(this.#servers[(first + turn) % count], request, index));
             let next = Math.min(now() + silence, last);
             let isSilent = true;
             for (let ended; (ended = await firstOf(open, next - now(), request)); isSilent = false) {
@@ -69,6 +73,12 @@ export class Transport {
                 end = Math.min(end, now() + patience);
                 if (this.#servers.every((each) => isLasting(failures.get(each))))
                     throw this.#unavailable(failures);
+                if (hasCode(outcome, "late") && this.#index !== index) {
+                    // The same server accepts the index of its answer, so it has the next turn.
+                    first = (this.#servers.indexOf(server) + count - ((turn + 1) % count)) % count;
+                    next = now();
+                    continue;
+                }
                 const asked = outcome instanceof TenureError ? (outcome.problem?.retry_after_ms ?? 0) : 0;
                 const isRoundOver = (turn + 1) % count === 0;
                 if (isRoundOver)
@@ -79,11 +89,12 @@ export class Transport {
                 end = last; // the request may be waiting there
                 silence = request.silence ?? Math.min(silence * 2, SILENCE_MS.most);
             }
+            index = this.#index; // before the clock: one from after a long pause would let a copy pass
             if (now() >= end)
                 throw this.#unavailable(failures);
         }
     }
-    #attempt(server, request) {
+    #attempt(server, request, index) {
         const { zone } = this.#settings;
         const apiKey = this.#settings.apiKey();
         const body = JSON.stringify(typeof request.body === "function" ? request.body() : request.body);
@@ -91,13 +102,17 @@ export class Transport {
             ...(apiKey && { authorization: `Bearer ${apiKey}` }),
             ...(request.token && { "lock-token": request.token }),
             ...(request.key && { "idempotency-key": request.key }),
+            ...(needsDeadline(request) && { "sent-after": index }),
             ...(request.body && { "content-type": "application/json" }),
         };
         const { method, background = false } = request;
         const path = (zone === undefined ? "/v1" : `/v1/zones/${encodeURIComponent(zone)}`) + request.path;
         const closer = new AbortController();
         const sent = now();
-        const outcome = server.exchange({ method, path, headers, body, signal: closer.signal, background }).then((incoming) => read(incoming, sent, request.takesTicket ?? false), (error) => error);
+        const outcome = server.exchange({ method, path, headers, body, signal: closer.signal, background }).then((incoming) => {
+            this.#index = String(incoming.headers["lock-index"] ?? this.#index);
+            return read(incoming, sent, request.takesTicket ?? false);
+        }, (error) => error);
         return { server, closer, outcome };
     }
     #unavailable(failures) {
@@ -109,6 +124,10 @@ export class Transport {
         const hasNone = this.#servers.every((server) => failures.get(server)?.code === "ECONNREFUSED");
         return new Unavailable(`${hasNone ? NO_SERVER : "no server served the request"}: ${each.join("; ")}`);
     }
+}
+/** Whether a late copy could do harm. A release cannot, since its fence has ended. */
+function needsDeadline({ method, key, token }) {
+    return key !== undefined && !(method === "DELETE" && token);
 }
 /** Removes and returns the first attempt that ends within `ms`. */
 async function firstOf(open, ms, { signal, background }) {
@@ -154,5 +173,7 @@ function isLasting(error) {
 /** Whether another attempt would get the same answer. A key keeps its `quota` for a minute. */
 function isFinal(error) {
     const problem = error instanceof TenureError ? error.problem : undefined;
-    return problem !== undefined && (problem.code === "quota" || (problem.status !== 429 && problem.status < 500));
+    if (problem === undefined || problem.code === "late")
+        return false;
+    return problem.code === "quota" || (problem.status !== 429 && problem.status < 500);
 }

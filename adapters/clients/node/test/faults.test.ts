@@ -147,3 +147,18 @@ test("a request that a proxy refuses is not repeated", async (t) => {
     await assert.rejects(new Client({ urls }).push("q", "data"), /status 413/);
     assert.equal(seen.length, 1);
 });
+
+test("each attempt of a change names the index of the last answer", async (t) => {
+    const { urls, seen } = await mock(t, ({ response }, count) => {
+        response.setHeader("lock-index", 40 + count);
+        return count === 1 ? problem(412, "late") : [200, { item: "1" }];
+    });
+    const client = new Client({ urls });
+    await client.push("mails", "a");
+    await client.push("mails", "b");
+    assert.deepEqual(
+        seen.map(({ headers }) => headers["sent-after"]),
+        ["0", "41", "42"],
+    );
+    assert.equal(seen[0]?.headers["idempotency-key"], seen[1]?.headers["idempotency-key"]);
+});

@@ -97,6 +97,34 @@ class Settings(unittest.TestCase):
         self.assertTrue(importlib.resources.files(tenure).joinpath("py.typed").is_file())
 
 
+class LateCopies(unittest.TestCase):
+    def test_each_attempt_of_a_change_names_the_index_of_the_last_answer(self) -> None:
+        seen: list[tuple[str, str]] = []
+
+        class Server(http.server.BaseHTTPRequestHandler):
+            def do_POST(self) -> None:
+                self.rfile.read(int(self.headers["Content-Length"]))
+                seen.append((self.headers["Sent-After"], self.headers["Idempotency-Key"]))
+                is_late = len(seen) == 1
+                self.send_response(412 if is_late else 200)
+                self.send_header("Lock-Index", str(40 + len(seen)))
+                self.end_headers()
+                body = {"code": "late", "detail": "late"} if is_late else {"item": "1"}
+                self.wfile.write(json.dumps(body).encode())
+
+            def log_message(self, *_: object) -> None:
+                pass
+
+        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Server))
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.shutdown)
+        client = tenure.Client(f"127.0.0.1:{server.server_port}")
+        client.push("mails", "a")
+        client.push("mails", "b")
+        self.assertEqual([index for index, _ in seen], ["0", "41", "42"])
+        self.assertEqual(seen[0][1], seen[1][1])
+
+
 class Threads(unittest.TestCase):
     def setUp(self) -> None:
         self.client, self.name = tenure.Client(), uuid.uuid4().hex

@@ -23,7 +23,7 @@ use tenure_core::values::Span;
 
 requests! {
     /// A renewal or a conversion.
-    RenewParams { token, signature, session, seq, done_through, ttl, mode, permits, capacity, all, wait }
+    RenewParams { token, signature, session, seq, done_through, ttl, follows, mode, permits, capacity, all, wait }
     ReleaseParams { token, signature, session, seq, done_through, all_entries }
     LocksParams { prefix, selector, condition, tolerates, sort, limit, cursor, stale }
 }
@@ -98,14 +98,28 @@ pub(crate) async fn renew(context: Context, mut fields: Box<RenewParams>) -> Ans
     // on. An invalid key is an error here as well.
     let numbered = (fields.session, fields.seq, fields.done_through);
     context.caller(numbered).await?;
-    let warnings = warnings([("ttl", fields.ttl.and_then(Lives::span))]);
+    let detail = "`follows` needs the `ttl` to which the lease is shortened";
+    refuse_if(
+        fields.follows.is_some() && fields.ttl.is_none(),
+        "follows",
+        detail,
+    )?;
+    let mut warnings = warnings([("ttl", fields.ttl.and_then(Lives::span))]);
+    let context = context.following(fields.follows);
     let ask = Ask::Renew {
         proof: context.proof(fields.token, fields.signature, fields.session)?,
         ttl_ms: fields.ttl.map(lease_ms).transpose()?,
     };
     let decided = context.decide(Client::None, ask).await?;
-    respond!(decided, Answer::Renewed { fence, ttl_ms, revoked_ms } =>
-        RenewedBody::of(&context.key(), fence, ttl_ms, revoked_ms, warnings))
+    respond!(decided, Answer::Renewed { fence, ttl_ms, revoked_ms, renewal, remaining_ms } => {
+        if let (Some(_), Some(_), Some(number)) = (fields.ttl, remaining_ms, renewal) {
+            warnings.push(format!(
+                "the lease keeps its later end, and the shorter ttl counts for later renewals: \
+                 to end it earlier, repeat the request with follows={number}"
+            ));
+        }
+        RenewedBody::of(&context.key(), fence, ttl_ms, revoked_ms, renewal, remaining_ms, warnings)
+    })
 }
 
 /// The new time to live of a renewed grant.
@@ -122,6 +136,7 @@ fn lease_ms(lives: Lives) -> Result<u64, Problem> {
 fn converted(key: &Key, fields: &mut RenewParams) -> Result<Parts, Problem> {
     let detail = "a request renews or converts: what is converted keeps what is left of its life";
     refuse_if(fields.ttl.is_some(), "ttl", detail)?;
+    refuse_if(fields.follows.is_some(), "follows", detail)?;
     let all = fields.all.take();
     let sharing = (fields.mode, fields.permits, fields.capacity);
     let one = all.is_none().then(|| key.clone());

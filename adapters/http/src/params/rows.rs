@@ -121,6 +121,8 @@ places! {
     "item", Digits, "77", "The `item` of another answer.";
     "Idempotency-Key", Text(255), "deploy-4711",
         "Identifies the request: a retry with the same key within 60 s, at any server, is never executed twice.";
+    "Sent-After", Digits, "4711",
+        "The `Lock-Index` of the last answer that the client has, or 0. The request takes effect within 10 s of being sent, or is refused as `late`.";
     "If-Match", Pattern("^\"?[0-9]+\"?$"), r#""17""#,
         "Execute the request only if this is still the `ETag`: the fence of the grant, or the last change of the configuration.";
     "Last-Event-ID", Text(64), "4711.1", "The position after which a stream of events continues. Browsers send it automatically.";
@@ -181,6 +183,8 @@ fields! {
         "The number of the request in its session: 1, 2, 3 and so on. A retry has the same number.";
     done_through: RequestSeq = SEQ, Number(0, u64::MAX), "0",
         "The client has the answers to all requests up to this number. Default: the one before `seq`.";
+    follows: u32 = By(values::count), Number(0, u32::MAX as u64), "0",
+        "The `renewal` of the last answer, or 0 after the grant. Only with it does a shorter `ttl` move the end of the lease earlier.";
     reentrant: bool = FLAG, Flag, "true", "The session can take the lock again while it holds it.";
     all_entries: bool = FLAG, Flag, "true", "Release the lock even if the session has taken it several times.";
     identifier: String = By(values::text), Text(IDENTIFIER_BYTES_MAX), "web-1",

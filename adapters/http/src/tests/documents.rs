@@ -195,7 +195,7 @@ fn successes() -> Vec<(&'static str, Response)> {
             "renewed",
             ok(
                 SLOT,
-                &RenewedBody::of(&key, fence, 60_000, None, Vec::new()),
+                &RenewedBody::of(&key, fence, 60_000, None, None, None, Vec::new()),
             ),
         ),
         (

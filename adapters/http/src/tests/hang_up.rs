@@ -16,7 +16,7 @@ use tenure_core::machine::answer::{Answer, Grant, Refusal};
 use tenure_core::machine::command::{Client, Life, Mode, Unheard};
 use tenure_core::machine::key::Key;
 use tenure_core::machine::parts::Parts;
-use tenure_core::node::input::{Ask, Request};
+use tenure_core::node::input::{Ask, Request, Timing};
 use tenure_core::node::output::{Failure, Reply};
 use tenure_rt::net::Stream;
 use tenure_rt::{clock, yield_now};
@@ -201,6 +201,7 @@ fn what_could_not_be_given_back_is_tried_again() {
                 trace: TraceId::default(),
                 from: None,
                 claimant: None,
+                timing: Timing::default(),
                 ask: Ask::Servers, // the script grants a lock for any request
             };
             let call = world.gateway.call(request).expect("there is room");

@@ -7,7 +7,7 @@ use tenure_core::config::Principal;
 use tenure_core::ids::{SessionId, TraceId, ZoneId};
 use tenure_core::machine::answer::Answer;
 use tenure_core::machine::command::Client;
-use tenure_core::node::input::{Ask, Request};
+use tenure_core::node::input::{Ask, Request, Timing};
 use tenure_core::node::output::Reply;
 
 /// Opens a session like a native client.
@@ -20,6 +20,7 @@ async fn session(world: &World) -> SessionId {
         trace: TraceId::default(),
         from: None,
         claimant: None,
+        timing: Timing::default(),
         ask: Ask::OpenSession {
             ttl_ms: 20_000,
             identifier: Bytes::from_static(b"host-7"),

@@ -59,7 +59,12 @@ fn a_grant_warns_of_parameters_that_may_be_mistakes() {
             "lock-token: {}",
             held["token"].as_str().expect("it has one")
         );
-        for (ttl, is_doubted) in [("30s", false), ("600", true)] {
+        for (ttl, is_doubted) in [
+            ("90s", false),
+            ("30s&follows=1", false),
+            ("20s", true),
+            ("600&follows=3", true),
+        ] {
             let address = format!("/v1/locks/c?ttl={ttl}");
             let got = world.ask(M::PATCH, &address, &[&proof], "").await;
             assert_eq!(got.status, 200, "{}", got.text);

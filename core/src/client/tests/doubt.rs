@@ -1,8 +1,6 @@
 //! What a user is told about a request that may have been applied.
 
 use super::*;
-use crate::ids::Version;
-use crate::machine::command::Write;
 use crate::node::output::NotReady;
 use crate::wire::codes::Outcome;
 
@@ -72,23 +70,13 @@ fn a_refusal_that_comes_very_late_speaks_of_the_last_try_alone() {
         patience: Duration::from_secs(600),
         ..settings(2, None)
     });
-    let write = Write {
-        expect: Some(Version::new(3)),
-        value: Some(Bytes::from_static(b"v")),
-        ..Write::on(path())
-    };
-    let call = world.want(Want::Ask(Ask::Write {
-        write: Box::new(write),
-        proof: None,
-    }));
+    let call = world.want(acquire(LEASE, 0));
     world.unreachable = true;
     world.server_dies();
     world.pass(70_000);
     world.unreachable = false;
     world.pass(3_000);
-    world.answer(&refused(Refusal::VersionMoved {
-        now: Version::new(4),
-    }));
+    world.answer(&refused(Refusal::Held { by: vec![] }));
     match failed(&world, call) {
         Some(Failed::Rejected(no)) => assert_eq!(no.outcome, Outcome::Unknown),
         other => panic!("{other:?}"),

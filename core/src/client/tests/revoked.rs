@@ -8,6 +8,8 @@ fn wanted_back(ttl_ms: u64, left_ms: u64) -> Reply {
         fence: FENCE,
         ttl_ms,
         revoked_ms: Some(left_ms),
+        renewal: None,
+        remaining_ms: None,
     };
     decided(answer, None)
 }

@@ -21,12 +21,12 @@ fn holder() -> World {
     world
 }
 
-fn servers_are_away(world: &mut World) {
+pub(super) fn servers_are_away(world: &mut World) {
     world.unreachable = true;
     world.server_dies();
 }
 
-fn servers_are_back(world: &mut World) {
+pub(super) fn servers_are_back(world: &mut World) {
     world.unreachable = false;
     world.pass(3_000);
 }

@@ -14,10 +14,12 @@ use crate::time::ClusterTime;
 use alloc::collections::VecDeque;
 
 /// The version of the content, its first two bytes. Any change of the format gets a new version,
-/// and what a release wrote can still be read. Version 12 has the tables of limits and items.
-pub(super) const VERSION: u16 = 12;
-/// The version with the level, users, and the servers of waiting clients. A cluster without limits
-/// and items writes it.
+/// and what a release wrote can still be read. Version 13 has the numbers of renewals.
+pub(super) const VERSION: u16 = 13;
+/// The version with the tables of limits and items. A cluster at the second level writes it.
+const VERSION_WITH_ITEMS: u16 = 12;
+/// The version with the level, users, and the servers of waiting clients. A cluster at the second
+/// level writes it if it has neither limits nor items.
 pub(super) const VERSION_WITH_USERS: u16 = 11;
 /// The version that a cluster at the first level writes, because servers of the first release must
 /// be able to read it.
@@ -30,10 +32,12 @@ const MASKED: usize = 64;
 pub(super) fn version_of(machine: &Machine) -> u16 {
     if machine.level == Level::FIRST {
         VERSION_OF_FIRST_LEVEL
+    } else if machine.level >= Level::SENDER_TIME {
+        VERSION
     } else if machine.rules.len() + machine.items.len() == 0 {
         VERSION_WITH_USERS
     } else {
-        VERSION
+        VERSION_WITH_ITEMS
     }
 }
 

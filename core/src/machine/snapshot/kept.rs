@@ -141,11 +141,15 @@ schema! { kept [kept!] {
             fence,
             ttl_ms,
             revoked_ms,
+            renewal,
+            remaining_ms,
         } => {
             to.kind(5);
             fence.hash(to);
             ttl_ms.hash(to);
             to.later(1, *revoked_ms);
+            to.later(2, renewal.map(u64::from));
+            to.later(3, *remaining_ms);
         }
         Self::KeptAlive {
             session,

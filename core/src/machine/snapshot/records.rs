@@ -19,7 +19,7 @@ use crate::machine::list::RingLinks;
 use crate::machine::order::TreeLinks;
 use crate::machine::parts::Part;
 use crate::machine::state::{
-    Expiry, Grant, GrantOptions, GrantState, Hold, Lock, LockMetadata, Outcome, QueueEntry,
+    Expiry, Grant, GrantOptions, GrantState, Hold, Lease, Lock, LockMetadata, Outcome, QueueEntry,
     Request, Requester, Revoked, Ticket, TicketAction, Told, WaitQueue,
 };
 use crate::machine::table::Ref;
@@ -205,10 +205,13 @@ fn put_state(to: &mut Writer<'_>, state: &GrantState) {
 
 fn put_expiry(to: &mut Writer<'_>, expiry: &Expiry) {
     match expiry {
-        Expiry::Lease { deadline, ttl_ms } => {
-            to.u8(1);
-            to.stamp(*deadline);
-            to.u32(*ttl_ms);
+        Expiry::Lease(lease) => {
+            to.u8(if lease.renewal.is_some() { 9 } else { 1 });
+            to.stamp(lease.deadline);
+            to.u32(lease.ttl_ms);
+            if let Some(renewal) = lease.renewal {
+                to.u32(renewal);
+            }
         }
         Expiry::Session { session, .. } => {
             to.u8(2);
@@ -234,7 +237,11 @@ fn take_state(kind: u8, from: &mut Reader<'_>, at: Ref<Grant>) -> ReadResult<Gra
             let number = from.u8()?;
             let expiry = take_expiry(number, from, at)?;
             if matches!(expiry, Expiry::Static { .. }) {
-                return from.bad(1, "the term of a lease or session, 1 or 2", number.into());
+                return from.bad(
+                    1,
+                    "the term of a lease or session, 1, 2 or 9",
+                    number.into(),
+                );
             }
             GrantState::Revoked(Box::new(Revoked { until, expiry }))
         }
@@ -253,10 +260,11 @@ fn take_state(kind: u8, from: &mut Reader<'_>, at: Ref<Grant>) -> ReadResult<Gra
 
 fn take_expiry(number: u8, from: &mut Reader<'_>, at: Ref<Grant>) -> ReadResult<Expiry> {
     Ok(match number {
-        1 => Expiry::Lease {
+        1 | 9 if number == 1 || from.version >= 13 => Expiry::Lease(Lease {
             deadline: from.stamp()?,
             ttl_ms: from.u32()?,
-        },
+            renewal: (number == 9).then(|| from.u32()).transpose()?,
+        }),
         2 => Expiry::Session {
             session: from.name()?,
             beside: RingLinks::alone(at),
@@ -268,7 +276,7 @@ fn take_expiry(number: u8, from: &mut Reader<'_>, at: Ref<Grant>) -> ReadResult<
             ClusterTime::MAX => return from.bad(8, "the end of a lock that has one", u64::MAX),
             until => Expiry::Static { until },
         },
-        other => return from.bad(1, "a grant's term, 1 to 6 or 8", other.into()),
+        other => return from.bad(1, "a grant's term, 1 to 6, 8 or 9", other.into()),
     })
 }
 

@@ -104,7 +104,7 @@ impl Grants {
     pub(crate) fn of(&self, session: &Session) -> impl Iterator<Item = Ref<Grant>> {
         list::members(session.grants, |at| match self.table.at(at).expiry()? {
             Expiry::Session { beside, .. } => Some(beside.next),
-            Expiry::Lease { .. } | Expiry::Static { .. } => None,
+            Expiry::Lease(_) | Expiry::Static { .. } => None,
         })
     }
 

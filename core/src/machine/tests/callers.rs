@@ -204,41 +204,18 @@ fn a_late_report_that_a_client_comes_back_keeps_its_claim_until_its_wait_ends() 
 fn a_command_takes_effect_in_time_or_never() {
     let mut world = World::new();
     let grant = world.granted(Client::None, lease("a"));
-    let at = |until_ms: u64, follows| Validity {
-        until: ClusterTime::ZERO.plus(Duration::from_millis(until_ms)),
-        follows,
-        checked: None,
+    let late = Validity {
+        until: ClusterTime::ZERO.plus(Duration::from_millis(world.ms + 999)),
+        ..Validity::ALWAYS
     };
-    let renew = |ttl_ms| Operation::Renew {
-        key: path("a"),
-        fence: grant.fence,
-        ttl_ms: Some(ttl_ms),
-    };
-    let zone = ZoneId::new(0);
-    let end = world.machine.lease_end(zone, &path("a"), grant.fence);
-    let outdated = Answer::Refused(Refusal::Outdated);
     world.ms += 1000;
-    let now = world.ms;
+    let outdated = Answer::Refused(Refusal::Outdated);
     for client in [Client::None, key(1)] {
-        let late = world.valid(at(now - 1, None), client, acquire("b", Exclusive, LEASE, 0));
-        assert_eq!(late, outdated);
+        let answer = world.valid(late, client, acquire("b", Exclusive, LEASE, 0));
+        assert_eq!(answer, outdated);
     }
-    assert_eq!(
-        world.valid(at(now - 1, end), Client::None, renew(60_000)),
-        outdated
-    );
-    // A renewal that extends the lease always takes effect. A renewal that shortens it does so only
-    // if its server knew the lease's present end.
-    let mut ends_after = |ttl_ms, follows| {
-        let answer = world.valid(at(now, follows), Client::None, renew(ttl_ms));
-        assert!(matches!(answer, Answer::Renewed { ttl_ms: told, .. } if told == ttl_ms));
-        let end = world.machine.lease_end(zone, &path("a"), grant.fence);
-        (end, end.unwrap().since(world.machine.stamp()))
-    };
-    let (longer, left) = ends_after(60_000, end);
-    assert_eq!(left, Duration::from_secs(60));
-    assert_eq!(ends_after(500, end), (longer, left));
-    assert_eq!(ends_after(500, longer).1, Duration::from_millis(500));
+    let renewal = renew("a", grant.fence, Some(60_000));
+    assert_eq!(world.valid(late, Client::None, renewal), outdated);
 }
 
 #[test]

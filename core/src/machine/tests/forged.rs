@@ -74,10 +74,11 @@ fn lie_of_grants(machine: &mut Machine, change: Change) -> Option<()> {
         3 => grant.request = other.request,
         4 => grant.fence = grant.fence.next(),
         _ => {
-            grant.state = GrantState::Held(Expiry::Lease {
+            grant.state = GrantState::Held(Expiry::Lease(state::Lease {
                 deadline: ClusterTime::MAX,
                 ttl_ms: 1,
-            });
+                renewal: None,
+            }));
         }
     }
     Some(())

@@ -420,7 +420,7 @@ fn limits_have_bounds() {
 
 #[test]
 fn a_cluster_without_limits_and_items_writes_the_same_snapshots_as_before() {
-    let mut world = World::new();
+    let mut world = World::at(Level::IN_TIME, Limits::default());
     let version = |world: &mut World| Written::of(&mut world.machine).bytes()[0];
     assert_eq!(version(&mut world), 11);
     world.limit("per-repo", "repo", 1);

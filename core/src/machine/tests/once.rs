@@ -121,23 +121,27 @@ fn an_id_names_one_request() {
 fn a_renewal_is_never_answered_from_memory() {
     let mut world = World::new();
     let fence = world.granted(Client::None, lease("a")).fence;
-    for _ in 0..3 {
+    for number in 1..=3 {
         world.ms += 8000;
         let renewed = Answer::Renewed {
             fence,
             ttl_ms: 10_000,
             revoked_ms: None,
+            renewal: Some(number),
+            remaining_ms: None,
         };
         assert_eq!(world.ask(key(1), renew("a", fence, None)), renewed);
         assert_eq!(world.inspect("a").holders[0].remaining_ms, Some(10_000));
     }
     let renewed = Answer::Renewed {
         fence,
-        ttl_ms: 500,
+        ttl_ms: 20_000,
         revoked_ms: None,
+        renewal: Some(4),
+        remaining_ms: None,
     };
-    assert_eq!(world.ask(key(1), renew("a", fence, Some(500))), renewed);
-    assert_eq!(world.inspect("a").holders[0].remaining_ms, Some(500));
+    assert_eq!(world.ask(key(1), renew("a", fence, Some(20_000))), renewed);
+    assert_eq!(world.inspect("a").holders[0].remaining_ms, Some(20_000));
 }
 
 #[test]

@@ -12,12 +12,17 @@ fn revoked(fence: Fence, remaining_ms: u64) -> Answer {
     }
 }
 
-fn renewed(fence: Fence, ttl_ms: u64, revoked_ms: u64) -> Answer {
-    Answer::Renewed {
-        fence,
+/// The ttl and the latest end in the answer to the renewal of a revoked lease.
+fn renewed_for(answer: &Answer) -> (u64, u64) {
+    let Answer::Renewed {
         ttl_ms,
-        revoked_ms: Some(revoked_ms),
-    }
+        revoked_ms: Some(left),
+        ..
+    } = answer
+    else {
+        panic!("{answer:?}");
+    };
+    (*ttl_ms, *left)
 }
 
 /// The grants that a keep-alive reports as revoked, with the time that is left to each in
@@ -60,12 +65,12 @@ fn a_lease_goes_on_to_the_end_that_it_was_given() {
     ] {
         world.ms += later;
         let answer = world.ask(Client::None, renew());
-        assert_eq!(answer, renewed(fence, ttl_ms, left));
+        assert_eq!(renewed_for(&answer), (ttl_ms, left));
     }
     assert_eq!(world.inspect("a").holders.len(), 1);
     world.ms += 1_000;
     let (answer, events) = world.told(Client::None, renew());
-    assert_eq!(answer, renewed(fence, 0, 0));
+    assert_eq!(renewed_for(&answer), (0, 0));
     assert!(matches!(events[..], [Event::Lost { .. }]), "{events:?}");
     let not_held = Answer::Refused(Refusal::NotHeld);
     assert_eq!(world.ask(Client::None, renew()), not_held);

@@ -178,7 +178,8 @@ fn a_snapshot_of_the_first_release_is_read() {
 fn the_bytes_are_the_golden_ones() {
     let levels = [
         (Level::FIRST, "one_of_each_10"),
-        (Level::LATEST, "one_of_each"),
+        (Level::IN_TIME, "one_of_each"),
+        (Level::SENDER_TIME, "one_of_each_13"),
     ];
     for (level, name) in levels {
         let mut machine = one_of_each_at(level);
@@ -317,11 +318,11 @@ fn a_snapshot_of_another_version_or_slot_is_refused() {
     let written = Written::of(&mut one_of_each());
     let bytes = written.bytes();
     let mut other = bytes.clone();
-    for version in [9, 13] {
+    for version in [9, 14] {
         other[0] = version;
         let refused = RestoreError::Version {
             found: version.into(),
-            expected: 12,
+            expected: 13,
         };
         assert_eq!(refused_or_written(&other), Some(refused));
     }

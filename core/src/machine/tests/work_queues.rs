@@ -411,7 +411,7 @@ fn an_entry_makes_a_bounded_number_of_searches() {
 /// The bytes of the log and of snapshots never change.
 #[test]
 fn limits_and_items_have_golden_bytes() {
-    let mut world = World::new();
+    let mut world = World::at(Level::IN_TIME, Limits::default());
     let mut lines = String::new();
     let mut line = |name: &str, bytes: &[u8]| {
         let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();

@@ -4,6 +4,7 @@ use crate::config::Identity;
 use crate::ids::{Tag, TraceId, ZoneId};
 use crate::limits::FORWARD_RETRY;
 use crate::machine::command::Client;
+use crate::node::deadlines::Deadline;
 use crate::node::input::Request;
 use crate::replica::message::{Proposal, Refused};
 use crate::time::{ClusterTime, HostTime};
@@ -22,6 +23,10 @@ pub(in crate::node) struct ReplyTo {
     pub(in crate::node) identity: Identity,
     /// The request of a user, to check it again if rights change before it is applied.
     pub(in crate::node) to_check: Option<Box<Request>>,
+    /// Until when the request may take effect, as its client has stated.
+    pub(in crate::node) deadline: Deadline,
+    /// The renewal that the request follows.
+    pub(in crate::node) follows: Option<u32>,
     /// Whether a caller made the request, and not this server itself.
     pub(in crate::node) is_request: bool,
     /// Whether the caller converts a grant that it holds. It relies on the lock, so the new grant
@@ -46,7 +51,7 @@ pub(in crate::node) struct ProposedCommand {
     pub(in crate::node) command: Bytes,
     /// The agreed time until which the command may take effect.
     pub(super) until: ClusterTime,
-    /// When its caller sent the request.
+    /// When the request arrived at this server.
     pub(in crate::node) born: HostTime,
     pub(super) sent_at: HostTime,
     /// How often the command was proposed. Unless the last attempt was refused, any of them may

@@ -39,6 +39,7 @@ impl World {
             trace: TraceId::default(),
             from: None,
             claimant: None,
+            timing: Timing::default(),
             ask: Ask::Read(Query::Inspect {
                 key: Key::from_path("a").unwrap(),
             }),
@@ -109,6 +110,7 @@ fn reads_of_one_tick_share_one_round() {
             trace: TraceId::default(),
             from: None,
             claimant: None,
+            timing: Timing::default(),
             ask: Ask::Read(Query::Inspect {
                 key: Key::from_path("a").unwrap(),
             }),

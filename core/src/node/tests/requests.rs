@@ -9,6 +9,7 @@ use crate::node::input::{Convert, Proof, Token};
 use crate::query::LockView;
 
 mod abandoned_tickets;
+mod deadlines;
 mod unheard;
 
 /// Three servers, the first of which leads.

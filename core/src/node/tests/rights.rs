@@ -186,7 +186,7 @@ fn others(lock: &str) -> [Ask; 7] {
 }
 
 /// All requests. Those about a lock are about this one.
-fn samples(lock: &str) -> Vec<Ask> {
+pub(super) fn samples(lock: &str) -> Vec<Ask> {
     let key = || path(lock);
     let (fence, session, ticket) = (Fence::new(7), SessionId::new(7), TicketId::new(7));
     let proof = || Proof {

@@ -14,7 +14,7 @@ use crate::config::{Config, Shared};
 use crate::ids::{Fence, NodeId, RequestId, Slot, Version};
 use crate::machine::answer::{Answer, Grant, Refusal};
 use crate::machine::schema::schema;
-use crate::node::output::Reply;
+use crate::node::output::{Failure, Reply};
 use crate::query::{DryRun, ItemView, SessionContents};
 use crate::time::ClusterTime;
 use crate::token::Token;
@@ -42,8 +42,9 @@ schema! { native_answers [messages!] {
     {
         UNLOCK Released { fence, already, entered }
             = fence:FENCE already:[ALREADY] entered:[ENTERED];
-        RENEW Renewed { fence, ttl_ms, revoked_ms }
-            = fence:FENCE ttl_ms:TTL_MS revoked_ms:REVOKED_MS;
+        RENEW Renewed { fence, ttl_ms, revoked_ms, renewal, remaining_ms }
+            = fence:FENCE ttl_ms:TTL_MS revoked_ms:REVOKED_MS renewal:RENEWAL
+              remaining_ms:REMAINING_MS;
         KEEP_ALIVE KeptAlive { session, ttl_ms, taken }
             = session:SESSION_ID ttl_ms:TTL_MS taken:[TAKEN];
         FORCE_UNLOCK Forced { fence, holder, remaining_ms, hard: true }
@@ -236,6 +237,9 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config,
         | Reply::Waiting { .. } => n::CONFIGURE,
         Reply::Failed(failure) => {
             put_code(out, codes::of_failure(failure), &failure.to_string());
+            if let Failure::Late { slot } = failure {
+                slot.put(out, n::LOG_INDEX);
+            }
             failed(open.execute)
         }
     };

@@ -17,7 +17,7 @@ use crate::ids::{ChangeId, ClusterId, NodeId, RequestId, SessionId, Slot, TraceI
 use crate::machine::answer::{Answer, Blocker};
 use crate::machine::command::Client;
 use crate::machine::parts::Parts;
-use crate::node::input::{Ask, Query, Token};
+use crate::node::input::{Ask, Query, Timing, Token};
 use crate::query::{
     EventPage, ItemView, LimitView, LockView, Page, PlaceView, QueueView, RowPage, SessionContents,
     Transition, Verdict, WaiterView,
@@ -256,6 +256,7 @@ pub struct ClientConnection {
     /// The first row that could not be decoded.
     wrong: Option<(u16, RegisterError)>,
     mark: Option<ConfigVersion>,
+    log_index: Option<Slot>,
 }
 
 impl ClientConnection {
@@ -284,7 +285,21 @@ impl ClientConnection {
     /// Writes a request. For `Client::Key` the key is `id`. Panics if a request in a session proves
     /// a grant of another session.
     pub fn ask(&mut self, id: RequestId, client: &Client, ask: &Ask, out: &mut BytesMut) {
+        self.ask_timed(id, client, ask, Timing::default(), out);
+    }
+
+    /// Like [`Self::ask`], for a request that names the answer and the renewal that it follows.
+    pub fn ask_timed(
+        &mut self,
+        id: RequestId,
+        client: &Client,
+        ask: &Ask,
+        timing: Timing,
+        out: &mut BytesMut,
+    ) {
         self.begin(out);
+        timing.sent_after.put(out, n::SENT_AFTER);
+        timing.follows.put(out, n::RENEWAL);
         let signed = self.key.as_ref().and_then(|key| ask.signed(key));
         let gets_tokens = matches!(
             ask,
@@ -317,6 +332,11 @@ impl ClientConnection {
     /// The last version of the shared configuration that the server reported.
     pub const fn mark(&self) -> Option<ConfigVersion> {
         self.mark
+    }
+
+    /// The log index of the last answer that had one.
+    pub const fn log_index(&self) -> Option<Slot> {
+        self.log_index
     }
 
     /// Takes the next complete answer from the front of `bytes`. It may be called again after an
@@ -353,6 +373,8 @@ impl ClientConnection {
     fn end(&mut self, end: u16) -> Result<Heard, AnswerError> {
         let id = self.registers.request_id();
         self.mark = mark(&self.registers).or(self.mark);
+        let log_index = self.registers.int(n::LOG_INDEX).map(Slot::new);
+        self.log_index = log_index.or(self.log_index);
         // A refusal is usable without its rows, which name only some of the holders.
         let is_refusal = matches!(end, n::REJECTED | n::LOCK_FAILED);
         let message = match self.wrong {

@@ -128,6 +128,8 @@ schema! { numbers [commands!] {
     ATTEMPTS_MAX = 0x2008 Register,
     /// Attempts of an item so far.
     ATTEMPTS = 0x2009 Register,
+    /// Number of a lease's renewal, from 1. In a request: the one that it follows; 0: the grant.
+    RENEWAL = 0x200a Register,
 
     /// Fence of a grant.
     FENCE = 0x3001 Register,
@@ -186,6 +188,8 @@ schema! { numbers [commands!] {
     UNCOUNTED = 0x301b Register,
     /// Number of overrides that were removed with their limit.
     OVERRIDES = 0x301c Register,
+    /// `LOG_INDEX` of the last answer that the client had when it sent this attempt; 0: none.
+    SENT_AFTER = 0x301d Register,
     /// Items of a queue that wait, are delayed or will be retried.
     DEPTH = 0x3030 Register,
     /// Channels whose next item waits for a worker.

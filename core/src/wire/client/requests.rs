@@ -12,7 +12,7 @@ use crate::ids::{RequestId, RequestSeq, SessionId, TraceId, ZoneId};
 use crate::limits::{ATTEMPTS_DEFAULT, PAGE_MAX, TTL_MS_DEFAULT};
 use crate::machine::command::{Client, Force, Kill};
 use crate::machine::schema::schema;
-use crate::node::input::{Ask, Convert, Query, Request, Verify};
+use crate::node::input::{Ask, Convert, Query, Request, Timing, Verify};
 use crate::query::{ItemQuery, LimitQuery, Listing, Paging};
 use crate::token::PublicKey;
 use crate::wire::codes;
@@ -188,6 +188,11 @@ pub(super) fn read(
         trace: TraceId(trace),
         from: None,
         claimant: claimant(registers, &ask)?,
+        timing: Timing {
+            arrived: None,
+            sent_after: Field::get(registers, n::SENT_AFTER)?,
+            follows: Field::get(registers, n::RENEWAL)?,
+        },
         ask: if elsewhere {
             let zone = registers.text(n::ZONE).unwrap_or_default();
             let zone = String::from_utf8_lossy(&zone).into_owned();

@@ -3,17 +3,19 @@
 use super::answers::{self, To};
 use super::fields::Field;
 use super::numbers::{self as n, CommandRole};
+use super::proved_sessions::ProvedSessions;
 use super::registers::{self, RegisterError, Registers};
 use super::requests;
-use super::{Command, Param, REQUESTS_MAX, SESSIONS_MAX, STREAMS_MAX, StreamError, lex};
+use super::{Command, Param, REQUESTS_MAX, STREAMS_MAX, StreamError, lex};
 use crate::config::{Config, KeyHash, Principal};
 use crate::ids::SessionId;
-use crate::machine::answer::Answer;
+use crate::machine::answer::{Answer, Refusal};
 use crate::node::input::{Ask, Request};
 use crate::node::output::{Failure, Reply};
+use crate::time::HostTime;
 use crate::token::PublicKey;
 use crate::wire::codes;
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use bytes::{Buf, BytesMut};
 
@@ -55,7 +57,7 @@ pub struct ServerConnection {
     stream: u32,
     open: BTreeMap<u64, OpenRequest>,
     next: u64,
-    proved: BTreeSet<SessionId>,
+    proved: ProvedSessions,
 }
 
 /// Whether the answer may give the connection the right to use another session.
@@ -96,6 +98,11 @@ impl ServerConnection {
         }
     }
 
+    /// Sets the time at which the next bytes are read.
+    pub const fn set_time(&mut self, now: HostTime) {
+        self.proved.set_time(now);
+    }
+
     /// Whether the connection still has to prove a user. An API key proves one once the node has answered a request with it.
     pub const fn is_anonymous(&self) -> bool {
         match self.principal {
@@ -119,7 +126,7 @@ impl ServerConnection {
             stream: 0,
             open: BTreeMap::new(),
             next: 1,
-            proved: BTreeSet::new(),
+            proved: ProvedSessions::default(),
         };
         answers::put_hello(out, connection.to(), config);
         connection
@@ -169,7 +176,9 @@ impl ServerConnection {
         // A server says these without looking at the API key.
         let is_silent = matches!(
             reply,
-            Reply::Failed(Failure::NoQuorum | Failure::Busy | Failure::NotReady(_))
+            Reply::Failed(
+                Failure::NoQuorum | Failure::Stalled | Failure::Busy | Failure::NotReady(_)
+            )
         );
         if !is_silent {
             self.is_known = !matches!(reply, Reply::Failed(Failure::Unauthenticated(_)));
@@ -187,16 +196,27 @@ impl ServerConnection {
 
     /// Lets the connection use a session that it opened, or whose secret it sent.
     fn learn_session(&mut self, asked: Option<SessionId>, reply: &Reply) {
-        if matches!(reply, Reply::Resumed) {
-            self.proved.extend(asked);
+        if let (Reply::Resumed, Some(session)) = (reply, asked) {
+            self.proved.insert(session, None);
         }
-        if let Reply::Decided { answer, .. } = reply {
-            if let Answer::SessionOpened { session, .. } = answer {
-                self.proved.insert(*session);
-            }
-            if let Answer::SessionClosed { session } = answer {
-                self.proved.remove(session);
-            }
+        let Reply::Decided { answer, .. } = reply else {
+            return;
+        };
+        if let Answer::SessionOpened { session, ttl_ms } = answer {
+            self.proved.insert(*session, Some(*ttl_ms));
+        } else if let Answer::KeptAlive {
+            session, ttl_ms, ..
+        } = answer
+        {
+            self.proved.set_ttl(*session, *ttl_ms);
+        } else if let Answer::SessionClosed { session } = answer {
+            self.proved.remove(*session);
+        } else if let (
+            Answer::Refused(Refusal::SessionGone | Refusal::SessionKilled),
+            Some(session),
+        ) = (answer, asked)
+        {
+            self.proved.set_ttl(session, 0);
         }
     }
 
@@ -328,22 +348,17 @@ impl ServerConnection {
         Ok(Asked { number, request })
     }
 
-    /// The number of sessions that this connection has proved or asked for.
-    fn sessions(&self) -> usize {
-        let asked = self.open.values().filter(|open| open.may_prove);
-        self.proved.len() + asked.count()
-    }
-
     /// Checks that this connection proved the session that the request uses.
-    fn check_session(&self, request: &Request, execute: u16) -> Result<(), RegisterError> {
+    fn check_session(&mut self, request: &Request, execute: u16) -> Result<(), RegisterError> {
         let ask = request.ask.inner();
-        if proves_session(ask) && self.sessions() >= SESSIONS_MAX {
+        let requested = || self.open.values().filter(|open| open.may_prove).count();
+        if proves_session(ask) && !self.proved.make_room(requested()) {
             let what = "a connection has at most 64 sessions";
             return Err(RegisterError::new(codes::BUSY, execute, what));
         }
         let session = ask.session().filter(|_| !proves_session(ask));
         let session = session.or(request.client.session());
-        if session.is_some_and(|session| !self.proved.contains(&session)) {
+        if session.is_some_and(|session| !self.proved.note_use(session)) {
             let what = "open or resume the session on this connection first";
             return Err(RegisterError::new(
                 codes::UNPROVED_SESSION,

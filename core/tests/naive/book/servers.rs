@@ -63,6 +63,7 @@ impl Book {
             command.validity = Validity {
                 until: ClusterTime::from_nanos(now.saturating_add_signed(off)),
                 follows: self.known_end(command, &asked.ask),
+                renewal: None,
                 checked: None,
             };
         }

@@ -174,6 +174,8 @@ impl Zone {
                 fence,
                 ttl_ms: ttl_ms.min(grant.left_ms(now).unwrap_or(u64::MAX)),
                 revoked_ms: grant.left_ms(now),
+                renewal: None,
+                remaining_ms: None,
             };
         }
         grant.life = Life::Lease { ttl_ms };
@@ -184,6 +186,8 @@ impl Zone {
             fence,
             ttl_ms: until.saturating_sub(now) / MS,
             revoked_ms: grant.left_ms(now),
+            renewal: None,
+            remaining_ms: None,
         }
     }
 

@@ -99,6 +99,8 @@ impl Zone {
             fence,
             ttl_ms: (self.end_of(&grant).expect("it has one") - now) / super::MS,
             revoked_ms: None,
+            renewal: None,
+            remaining_ms: None,
         }
     }
 

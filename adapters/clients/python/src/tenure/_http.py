@@ -25,7 +25,7 @@ _CLOSING = 5.0
 # A server closes a connection that is idle for 60 s.
 _REUSE = 50.0
 # A server forgets a key after 60 s, and a request takes effect within 10 s.
-_KEY_LASTS = 50.0
+_KEY_LASTS = 49.0
 # A proxy would refuse the same credentials or the same size again.
 _PROXY_REFUSALS = (401, 403, 413)
 _NO_SERVER = "no server listens (set `urls` or TENURE_URLS, or run `tenure serve --dev`)"
@@ -55,6 +55,11 @@ class Request:
     silence: float = 2.0
     """After this time without an answer, the next server is asked as well."""
 
+    @property
+    def needs_deadline(self) -> bool:
+        """Whether a late copy could do harm. A release cannot, since its fence has ended."""
+        return self.key is not None and not (self.method == "DELETE" and self.token)
+
 
 @dataclass(frozen=True)
 class Answer:
@@ -76,6 +81,10 @@ class _Undecided(Exception):
         self.pause = pause
         self.is_lasting = is_lasting
         self.is_refused = is_refused
+
+
+class _Late(_Undecided):
+    """The attempt named an old log index. The same server accepts the one in its answer."""
 
 
 class Pool:
@@ -136,6 +145,8 @@ class Servers:
         self._tls = trusting(ca) if ca else None
         self._patience = patience
         self._best = 0
+        # The `Lock-Index` of the last answer, by which the servers refuse a late copy.
+        self._index = "0"
         self.pool = pool
 
     def lock_path(self, name: str) -> str:
@@ -154,12 +165,13 @@ class Servers:
         attempts: dict[asyncio.Task[Answer | _Undecided], int] = {}
         failures: dict[int, _Undecided] = {}
         try:
-            while now() < end:
+            # The index is read before the clock: one from after a long pause would let a copy pass.
+            while (index := self._index) and now() < end:
                 if len(attempts) == _ATTEMPTS_OPEN:
                     oldest = next(iter(attempts))
                     oldest.cancel()
                     del attempts[oldest]
-                attempts[asyncio.create_task(self._attempt(self.urls[turn], request))] = turn
+                attempts[asyncio.create_task(self._attempt(self.urls[turn], request, index))] = turn
                 turn = (turn + 1) % len(self.urls)
                 limit = min(silence, last - now())
                 ended, _ = await asyncio.wait(
@@ -177,6 +189,10 @@ class Servers:
                         return outcome
                     failures[server] = outcome
                     end = min(end, now() + patience)
+                    if isinstance(outcome, _Late):
+                        turn = server
+                        if self._index != index:
+                            continue
                     rest = max(pause, outcome.pause)
                     pause = min(pause * 2, _PAUSE_MAX, silence / 4)
                 if sum(failure.is_lasting for failure in failures.values()) == len(self.urls):
@@ -190,11 +206,12 @@ class Servers:
         what = _NO_SERVER if has_none else "no server served the request"
         raise Unavailable("unavailable", f"{what}: {'; '.join(why)}")
 
-    async def _attempt(self, url: str, request: Request) -> Answer | _Undecided:
+    async def _attempt(self, url: str, request: Request, index: str) -> Answer | _Undecided:
         headers = {
             "Authorization": self._api_key and f"Bearer {self._api_key.current()}",
             "Lock-Token": request.token,
             "Idempotency-Key": request.key,
+            "Sent-After": index if request.needs_deadline else None,
         }
         fields = {name: value for name, value in request.fields.items() if value is not None}
         is_read = request.method == "GET"
@@ -222,6 +239,7 @@ class Servers:
         except (aiohttp.ClientError, OSError) as error:
             is_refused = getattr(error, "errno", None) == errno.ECONNREFUSED
             return _Undecided(str(error) or type(error).__name__, is_refused=is_refused)
+        self._index = response.headers.get("Lock-Index") or self._index
         return _read(request, response, content, sent)
 
 
@@ -238,6 +256,8 @@ def _read(
         return _Undecided(f"HTTP {status}, not from a Tenure server", is_lasting=is_lasting)
     if status == 202 and not request.fields.get("async"):
         return _Undecided("no majority has decided")
+    if status == 412 and body["code"] == "late":
+        return _Late("the request arrived too late")
     # A retry with the same key would get `quota` again.
     if status >= 500 or (status == 429 and body["code"] != "quota"):
         pause = (body.get("retry_after_ms") or 0) / 1000 if status == 429 else 0

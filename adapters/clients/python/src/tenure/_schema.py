@@ -47,6 +47,7 @@ class ProblemBody(TypedDict):
     capacity: NotRequired[int | None]
     gate: NotRequired[int | None]
     version: NotRequired[str | None]
+    sent_after: NotRequired[int | None]
     retry_after_ms: NotRequired[int | None]
     request: NotRequired[str | None]
 
@@ -69,6 +70,8 @@ class RenewedBody(TypedDict):
     lock: str
     fence: int
     ttl_ms: int
+    renewal: NotRequired[int | None]
+    remaining_ms: NotRequired[int | None]
     revoked_ms: NotRequired[int | None]
     warnings: NotRequired[list[str]]
 

@@ -439,6 +439,9 @@ fn a_connection_has_at_most_64_sessions_however_fast_it_asks() {
     }
     assert!(resume(&mut server, most + 2).is_ok());
     assert_eq!(resume(&mut server, most + 3), busy);
+    // Sessions that have expired keep none.
+    server.set_time(crate::time::HostTime::from_nanos(30_000_000_000));
+    assert!(resume(&mut server, most + 3).is_ok());
 }
 
 /// The comment above the line of `source` that starts with `definition`.

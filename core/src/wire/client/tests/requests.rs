@@ -6,7 +6,7 @@ use crate::limits::PAGE_MAX;
 use crate::machine::command::{Cause, Force, Kill, Write};
 use crate::machine::key::Value;
 use crate::machine::tags::Tags;
-use crate::node::input::{Watch, Watched};
+use crate::node::input::{Timing, Watch, Watched};
 use crate::query::{EventId, EventQuery, Listing, Order, Scope, Selector};
 use crate::token::{Act, PrivateKey};
 use crate::wire::codes;
@@ -215,6 +215,7 @@ fn every_request_is_heard_as_it_was_said() {
             trace,
             from: None,
             claimant: None,
+            timing: Timing::default(),
             ask,
         };
         assert_eq!(asked.len(), 1, "{name}");
