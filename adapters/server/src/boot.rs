@@ -4,7 +4,7 @@ use crate::server::StartError;
 use crate::{members_file, modes};
 use std::path::Path;
 use tenure_core::config::Shared;
-use tenure_core::ids::Seed;
+use tenure_core::ids::{Ballot, Seed};
 use tenure_core::machine::snapshot::Restore;
 use tenure_core::machine::{Form, Limits};
 use tenure_core::node::snapshots::Restored;
@@ -28,6 +28,11 @@ pub(crate) fn open(dir: &Path, owner: Owner, seed: Seed) -> Result<Opened, Start
     // Version 0.1 makes neither file at its first start, and this one makes `peers` first.
     let has_peers = opening.knows_log_end();
     members_file::open_peers(dir, opening.superblock().identity, has_peers)?;
+    if !opening.knows_log_end() && opening.superblock().promised > Ballot::ZERO {
+        tracing::warn!(
+            "the file log-end is missing, as in data of version 0.1: this start can't check whether the log has lost its end"
+        );
+    }
     let restored = opening.beside_log(|opening| {
         let restored = restore(opening, seed, form_of(opening.superblock()))?;
         if let Some(Restored { id, .. }) = &restored {
