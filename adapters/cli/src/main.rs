@@ -35,6 +35,7 @@ mod print;
 mod push;
 mod reach;
 mod serve;
+mod server_signals;
 mod several;
 mod shown;
 mod snapshot;
@@ -72,7 +73,12 @@ fn main() -> ExitCode {
         Some(said) if !has_file => access::begin(root.map(PathBuf::as_path), said),
         _ => Ok(()),
     };
-    let done = begun.and_then(|()| run(cli.command));
+    let done = begun.and_then(|()| {
+        if matches!(cli.command, CliCommand::Serve(_)) {
+            server_signals::handle()?;
+        }
+        run(cli.command)
+    });
     ended(done, said.map(|said| access::endpoints(&said)))
 }
 

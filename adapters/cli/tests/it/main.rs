@@ -15,6 +15,7 @@ mod recipes;
 mod refused;
 mod run;
 mod serve;
+mod server_signals;
 mod systemd;
 mod taken;
 mod terminal;

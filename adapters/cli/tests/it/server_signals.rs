@@ -1,0 +1,47 @@
+//! Signals that do not ask a server to stop.
+
+use crate::run::{Running, free_ports, output, signal};
+use crate::terminal::Terminal;
+use crate::verbs::{is_alive, read, wait_until};
+use std::fs::{self, File};
+use std::process::Command;
+
+#[test]
+fn sighup_reloads_certificates_and_the_signals_of_hooks_end_no_server() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let path = |name| folder.path().join(name).display().to_string();
+    let (config, log, port) = (path("tenure.toml"), path("log"), free_ports());
+    let [http, client, peer] = [0, 1, 2].map(|above| format!("127.0.0.1:{}", port + above));
+    let settings = format!(
+        "data = 'data'\ntls = 'tls'\n[listen]\nhttp = '{http}'\nclient = '{client}'\npeer = '{peer}'\n"
+    );
+    fs::write(&config, settings).expect("there is room");
+    fs::create_dir(path("tls")).expect("there is room");
+    let mut serve = crate::run::tenure(&["serve", "--bootstrap", "--look-every", "1h"]);
+    serve.args(["--config", &config]);
+    let server = Running::run(serve.stderr(File::create(&log).expect("there is room")));
+    let serves = || output(&["ls", "--root", &config]).status.success();
+    wait_until("it serves", serves);
+    for name in ["-USR1", "-USR2", "-XFSZ", "-PIPE", "-HUP"] {
+        signal(name, server.child.id());
+    }
+    wait_until("it reloads", || {
+        read(&log).contains("the certificates were read again")
+    });
+    assert!(serves());
+    assert!(server.stop());
+}
+
+#[test]
+fn a_server_stops_when_its_terminal_is_closed() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let mut serve = Command::new("setsid");
+    serve.args(["--ctty", env!("CARGO_BIN_EXE_tenure"), "serve", "--dev"]);
+    serve.args(["--port", &free_ports().to_string(), "--data"]);
+    let mut terminal = Terminal::run(serve.arg(folder.path()).env("TENURE_LOG", "info"));
+    terminal.wait_for("one development server");
+    signal("-HUP", terminal.id());
+    terminal.wait_for("SIGHUP: the server goes on");
+    terminal.close();
+    wait_until("it stops", || !is_alive(&terminal.id().to_string()));
+}
