@@ -36,7 +36,6 @@ use rustls::{ClientConfig, ConfigBuilder, ServerConfig, SignatureScheme, version
 use std::fmt::{self, Debug, Formatter};
 use std::io;
 use std::sync::{Arc, LazyLock};
-use tokio::net::TcpStream;
 use trust::{Believed, CertificateRole, Clients, ServerVerifier};
 
 /// The cryptographic algorithms.
@@ -175,13 +174,6 @@ impl TlsAcceptor {
     pub fn with_plain_http(mut self, is_allowed: bool) -> Self {
         self.allows_plain_http = is_allowed && self.port == Port::Http;
         self
-    }
-
-    /// Whether this client begins without TLS, and may do so.
-    pub(crate) async fn admits_without_tls(&self, socket: &TcpStream) -> io::Result<bool> {
-        Ok(self.allows_plain_http
-            && socket.peer_addr()?.ip().is_loopback()
-            && !session::begins_with_tls(socket).await?)
     }
 
     /// Restricts a connection to a single answer over HTTP/1.1.

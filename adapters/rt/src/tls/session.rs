@@ -100,21 +100,27 @@ impl TlsStream {
     }
 }
 
-/// Whether the first byte of a client is that of a handshake (RFC 8446, section 5.1). The byte
-/// stays in the socket.
-#[cfg(not(madsim))]
-pub(super) async fn begins_with_tls(socket: &TcpStream) -> io::Result<bool> {
-    const HANDSHAKE: u8 = 22;
-    let mut first = [0];
-    let peeked = clock::timeout(GREETING_PATIENCE, socket.peek(&mut first)).await;
-    peeked.ok_or(io::ErrorKind::TimedOut)??;
-    Ok(first == [HANDSHAKE])
-}
+impl TlsAcceptor {
+    /// Whether this client begins without TLS, and may do so. Its first byte stays in the socket.
+    #[cfg(not(madsim))]
+    pub(crate) async fn admits_without_tls(&self, socket: &TcpStream) -> io::Result<bool> {
+        const HANDSHAKE: u8 = 22; // RFC 8446, section 5.1
+        if !self.allows_plain_http || !socket.peer_addr()?.ip().is_loopback() {
+            return Ok(false);
+        }
+        let mut first = [0];
+        let peeked = clock::timeout(GREETING_PATIENCE, socket.peek(&mut first)).await;
+        peeked.ok_or(io::ErrorKind::TimedOut)??;
+        Ok(first != [HANDSHAKE])
+    }
 
-/// The sockets of the simulator cannot show a byte without taking it.
-#[cfg(madsim)]
-pub(super) async fn begins_with_tls(_: &TcpStream) -> io::Result<bool> {
-    Ok(true)
+    /// The sockets of the simulator cannot show a byte without taking it, and threads can't share
+    /// them.
+    #[cfg(madsim)]
+    pub(crate) fn admits_without_tls(&self, _: &TcpStream) -> std::future::Ready<io::Result<bool>> {
+        assert!(!self.allows_plain_http, "a simulated port has one protocol");
+        std::future::ready(Ok(false))
+    }
 }
 
 /// Makes the handshake within its timeout.
