@@ -232,7 +232,7 @@ pub enum Obstacle {
     Disagrees,
     /// This server has agreed to another data directory of the member.
     #[error(
-        "its data directory was {expected:?} when this server agreed to start with it, and is {found:?}: restore \
+        "its data directory was {expected} when this server agreed to start with it, and is {found}: restore \
          that one; or, if no member serves, stop all of them, empty all their data directories and start \
          them again"
     )]

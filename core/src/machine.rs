@@ -25,11 +25,11 @@
 //! | `state`, `store` | the records, and the parts that own their tables |
 //! | `view`, `session_list`, `history` | what queries read |
 //! | `snapshot`, `digest`, `audit` | the state as bytes, as a hash, and its invariants |
-//! | `successor` | the state of a cluster that is restored from a backup |
+//! | `successor` | what tells a cluster from an earlier one: after a restore, or a second founding |
 
 use crate::config::{Membership, Role, Shared};
 use crate::entry::{Entry, EntryKind, Start};
-use crate::ids::{Boot, Fence, NodeId, Seed, SessionId, Slot, TicketId, Version, ZoneId};
+use crate::ids::{Fence, NodeId, Seed, SessionId, Slot, TicketId, Version, ZoneId};
 use crate::limits;
 use crate::time::ClusterTime;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -41,7 +41,7 @@ use bytes::Bytes;
 use codec::Header;
 use history::Histories;
 use index::Hasher;
-use level::Level;
+use level::{Level, Upgrade};
 use snapshot::Schedule;
 use state::{Grace, Lock, Work, Zone};
 use store::{Grants, Items, Locks, Metadata, Queues, Requests, Rules, Sessions, Tickets, Users};
@@ -270,9 +270,7 @@ pub struct Machine {
     items: Items,
     workers: Workers,
 
-    /// The level that each server reported to know, with the start in which it did, since the
-    /// latest leader began. This is not part of the agreed state.
-    known_levels: BTreeMap<NodeId, (Boot, u16)>,
+    upgrade: Upgrade,
     /// The events of locks. They are not part of the agreed state.
     histories: Histories,
     /// The grants that the last entry ended.
@@ -324,9 +322,9 @@ impl Origin {
         Version::new(self.packed())
     }
 
-    const fn session(self) -> SessionId {
-        #[expect(clippy::as_conversions, reason = "u64 to u128 loses nothing")]
-        SessionId::new(self.packed() as u128)
+    /// `founding` tells the sessions of this cluster from those of earlier ones.
+    fn session(self, founding: u64) -> SessionId {
+        SessionId::new(u128::from(founding) << u64::BITS | u128::from(self.packed()))
     }
 
     const fn packed(self) -> u64 {
@@ -503,20 +501,9 @@ impl Machine {
         self.started = self.started.max(entry.start_at(slot).unwrap_or_default());
         self.shared.forget_leaving();
         self.grace.leader_started(self.stamp, clock);
-        self.known_levels.clear();
+        self.upgrade = Upgrade::default();
         for note in entry.commands().skip(1) {
-            match codec::decode_start(note) {
-                Ok((floor, level)) if self.fence_floor == Fence::default() => {
-                    (self.fence_floor, self.level) = (floor, level);
-                }
-                // A server of the first release cannot read a note with a level, and counts it as
-                // unreadable. This one does the same until the level rises.
-                Ok((_, level)) if level > Level::FIRST && self.level == Level::FIRST => {
-                    self.unreadable += 1;
-                }
-                Ok(_) => {}
-                Err(_) => self.unreadable += 1,
-            }
+            self.on_start_note(note);
         }
     }
 
@@ -534,7 +521,7 @@ impl Machine {
             let command: Bytes = entry.bytes().slice_ref(command);
             let Ok(header) = codec::decode_header(&command) else {
                 self.unreadable += 1;
-                self.hear_notice(&command);
+                self.on_notice(&command);
                 continue;
             };
             let command_id = header.command_id;

@@ -59,6 +59,7 @@ use disk_reads::DiskReads;
 use earlier::Earlier;
 use input::{Input, Space};
 use leaderless::Led;
+use levels::Levels;
 use outbox::Outbox;
 use output::{Failure, Halt, OperatorEvent, Output, Reply};
 use pending::PendingCommands;
@@ -90,8 +91,7 @@ pub struct Node {
     rates: Rates<(ZoneId, Bytes)>,
     wrong_proofs: Alarms,
     attached: Attached,
-    /// This server sends no notice about levels before this time.
-    notice_at: HostTime,
+    levels: Levels,
     earlier: Earlier,
     led: Led,
     proofs: Proofs,
@@ -254,8 +254,8 @@ impl Node {
         } else if form == Form::Full {
             machine.expect(log_bytes);
         }
-        let config = replica.config().clone();
-        let decided = replica.decided();
+        let (config, decided) = (replica.config().clone(), replica.decided());
+        let levels = Levels::new(machine.level());
         assert!(
             decided >= config.membership().base(),
             "an epoch began here when all of the one before was durable (rule 29)"
@@ -276,7 +276,7 @@ impl Node {
             rates: Rates::default(),
             wrong_proofs: Alarms::default(),
             attached: Attached::default(),
-            notice_at: now,
+            levels,
             earlier: Earlier::default(),
             led: Led::default(),
             proofs: Proofs::new(secrets),
@@ -323,6 +323,7 @@ impl Node {
         core::mem::swap(&mut self.out, out);
         self.take(input);
         self.settle();
+        self.store_level();
         self.announce();
         core::mem::swap(&mut self.out, out);
     }
@@ -424,6 +425,7 @@ impl Node {
                 self.replica
                     .on_promise_durable(now, ballot, &mut self.effects);
             }
+            Input::LevelStored { level } => self.on_level_stored(level),
             Input::Loaded { first, entries } => self.loaded(first, entries),
             Input::Space { space } => self.space(space),
             Input::ChunkStored { slot, index } => self.chunk_stored(slot, index),

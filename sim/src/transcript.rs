@@ -96,6 +96,7 @@ pub fn words(output: &Output) -> Option<String> {
         | Output::SnapshotAbandoned
         | Output::SnapshotDone { .. }
         | Output::LoadChunk { .. }
+        | Output::StoreLevel { .. }
         | Output::Retire(_)
         | Output::Event(
             OperatorEvent::Following { .. }

@@ -17,6 +17,7 @@ mod foreign;
 mod found;
 mod gone;
 mod grow;
+mod identity;
 mod kill;
 mod late;
 mod limited;

@@ -9,6 +9,7 @@ mod matched;
 #[expect(deprecated, reason = "a program of a release uses the old names")]
 mod program;
 mod program_with_queues;
+mod rollback;
 mod rolling;
 mod same;
 mod secured;

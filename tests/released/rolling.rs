@@ -1,38 +1,40 @@
-//! Upgrades a cluster server by server, while old and new clients hold locks. `TENURE_RELEASED`
-//! names the binary of a release: `cargo test -p tenure-cli --test released upgraded`. Without it
-//! the test says so and does nothing.
+//! Upgrades a cluster server by server, while old and new clients hold locks.
 
 use crate::program;
 use rustix::process::Signal;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 use tenure_client::{Client, Fence, News, Options};
+use tenure_core::machine::level::Level;
 use tenure_rt::block_on;
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE, wait_until};
 use tenure_tests::process::Process;
+use tenure_tests::release::Release;
 
 const SERVERS: usize = 3;
 
 #[test]
 fn a_cluster_is_upgraded_server_by_server() {
-    let Some(released) = std::env::var_os("TENURE_RELEASED").map(PathBuf::from) else {
-        println!("TENURE_RELEASED does not name a binary: no upgrade is tested");
-        return;
-    };
+    for release in Release::built() {
+        upgrade_from(&release.program());
+    }
+}
+
+fn upgrade_from(released: &Path) {
     let mut members = Members::new(SERVERS);
     for member in 1..=SERVERS {
-        start(&mut members, member, &released);
+        start(&mut members, member, released);
     }
     let leader = members.leader(PATIENCE);
-    let mut old_client = holds(&members, &released);
+    let mut old_client = holds(&members, released);
     let held = fence(&members, "held");
     let turns = Turns::begin(&members);
-    try_all(&mut members, &released);
+    try_all(&mut members, released);
     // The leader is upgraded last, so that it first decides for followers of the new version.
     let others = (1..=SERVERS).filter(|member| *member != leader);
     for member in others.chain([leader]) {
@@ -41,14 +43,17 @@ fn a_cluster_is_upgraded_server_by_server() {
         assert_eq!(code, Some(0), "{said}");
         members.start(member);
         ready(&members, member);
-        try_all(&mut members, &released);
+        if member == leader {
+            (1..=SERVERS).for_each(|member| await_latest_level(&members, member));
+        }
+        try_all(&mut members, released);
     }
     assert!(turns.end() > 0, "clients had their turns");
     assert_eq!(fence(&members, "held"), held, "the lock was lost");
     assert!(!old_client.is_over(), "{}", old_client.output());
 }
 
-fn start(members: &mut Members, member: usize, released: &Path) {
+pub(crate) fn start(members: &mut Members, member: usize, released: &Path) {
     let mut serve = Command::new(released);
     serve
         .args(["serve", "--config"])
@@ -56,11 +61,19 @@ fn start(members: &mut Members, member: usize, released: &Path) {
     members.start_by(member, &mut serve);
 }
 
-fn ready(members: &Members, member: usize) {
+pub(crate) fn ready(members: &Members, member: usize) {
     wait_until("it is ready", || {
         let http = Http::connect(members.http(member), PATIENCE);
         let ready = http.and_then(|mut http| http.ask("GET", "/readyz", &[], PATIENCE));
         ready.is_ok_and(|answer| answer.status == 200)
+    });
+}
+
+pub(crate) fn await_latest_level(members: &Members, member: usize) {
+    wait_until("the level rises", || {
+        let http = Http::connect(members.http(member), PATIENCE);
+        let status = http.and_then(|mut http| http.ask("GET", "/v1/server", &[], PATIENCE));
+        status.is_ok_and(|status| status.json()["level"] == Level::LATEST.get())
     });
 }
 
@@ -84,7 +97,14 @@ fn try_all(members: &mut Members, released: &Path) {
         ask(&["renew", "old", "--token", token.trim()]);
         assert!(ask(&["show", "old"]).contains("here"));
         ask(&["release", "old", "--token", token.trim()]);
-        ask(&["doctor"]);
+        // The exit code is 1 while the versions differ.
+        let mut doctor = Command::new(released);
+        let doctor = doctor.args(["doctor", "--endpoints", &one]).output();
+        let found = String::from_utf8(doctor.expect("it runs").stdout).expect("it is text");
+        let is_problem = |line: &&str| line.contains("✗") || line.contains("! warning");
+        let mut problems = found.lines().filter(is_problem);
+        assert!(found.contains("3 of 3 answer"), "{found}");
+        assert!(problems.all(|line| line.contains("versions")), "{found}");
     }
     members.leader(PATIENCE);
     let state = |member| members.state(member, PATIENCE).expect("it answers");
@@ -115,7 +135,7 @@ fn holds(members: &Members, released: &Path) -> Process {
     process
 }
 
-fn fence(members: &Members, lock: &str) -> u64 {
+pub(crate) fn fence(members: &Members, lock: &str) -> u64 {
     let target = format!("/v1/locks/{lock}");
     let http = Http::connect(members.http(1), PATIENCE);
     let shown = http.and_then(|mut http| http.ask("GET", &target, &[], PATIENCE));

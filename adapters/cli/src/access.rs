@@ -7,6 +7,7 @@ use crate::login::{self, Login, NO_API_KEY};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use tenure_client::{Options, api_key_in};
+use tenure_core::ids::ClusterId;
 use tenure_core::values::{Address, bare};
 use tenure_rt::net::Dialer;
 use tenure_server::RootAccess;
@@ -21,6 +22,8 @@ static ACCESS: OnceLock<Access> = OnceLock::new();
 struct Access {
     dialer: Dialer,
     is_root: bool,
+    /// The cluster of the data directory that `--root` names.
+    cluster: Option<ClusterId>,
     /// The identifiers of the cluster's certificate authorities: two during a rotation of the token
     /// key.
     authorities: Vec<String>,
@@ -64,6 +67,7 @@ fn as_root(root: &Path) -> Result<Access, Exit> {
         endpoints: members.map(|member| member.client).collect(),
         dialer: opened.dialer,
         is_root: true,
+        cluster: opened.cluster,
         authorities: opened.authorities,
         ..Access::default()
     })
@@ -100,6 +104,7 @@ fn as_user(said: &[String]) -> Result<Access, Exit> {
     Ok(Access {
         dialer,
         is_root: false,
+        cluster: None,
         authorities: vec![authority.to_owned()],
         api_key: Some(login.api_key),
         api_key_file: file.map(PathBuf::from),
@@ -110,6 +115,11 @@ fn as_user(said: &[String]) -> Result<Access, Exit> {
 /// Whether this process is an operator with the token key.
 pub(crate) fn is_root() -> bool {
     ACCESS.get().is_some_and(|access| access.is_root)
+}
+
+/// The cluster of the data directory that `--root` names.
+pub(crate) fn root_cluster() -> Option<ClusterId> {
+    ACCESS.get()?.cluster
 }
 
 /// Whether this is the identifier of a certificate authority of the cluster.

@@ -5,6 +5,7 @@ use crate::web;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use tenure_core::ids::ClusterId;
 use tenure_rt::spawn;
 
 /// The time limit for one server. It asks the others, and waits a second for each.
@@ -35,6 +36,11 @@ pub(crate) struct ReportedStatus {
     /// The address for other servers.
     pub(crate) peer: String,
     pub(crate) version: String,
+    /// The ID of its cluster, the level in use, and the highest level that its program knows. The
+    /// programs of levels 1 and 2 report none of them.
+    cluster: Option<String>,
+    pub(crate) level: Option<u64>,
+    pub(crate) program_level: Option<u64>,
     pub(crate) leader: Option<u64>,
     /// Why it grants no new locks, if it does not.
     pub(crate) refuses: Option<String>,
@@ -95,8 +101,16 @@ impl ClusterState {
     /// Asks each of these servers for the state of all. A server that is disconnected from the
     /// others knows only its own state, and may not know that it is disconnected.
     pub(crate) async fn ask(addresses: &[String]) -> Result<Self, Exit> {
+        Self::ask_in(None, addresses).await
+    }
+
+    /// Like [`Self::ask`]. If `cluster` is given, the answers of other clusters do not count.
+    pub(crate) async fn ask_in(
+        cluster: Option<ClusterId>,
+        addresses: &[String],
+    ) -> Result<Self, Exit> {
         let asked = addresses.iter().cloned();
-        let asked: Vec<_> = asked.map(|http| spawn(view_of(http))).collect();
+        let asked: Vec<_> = asked.map(|http| spawn(view_of(cluster, http))).collect();
         let mut views = Vec::new();
         let mut problem = Exit::new(Code::NoService, "no server gives its HTTP address");
         for view in asked {
@@ -112,12 +126,14 @@ impl ClusterState {
         }
     }
 
-    /// Merges the views of several servers. A server counts as up if any of them could reach it.
+    /// Merges the views of several servers. A server counts as up if any of them could reach it. A
+    /// server of an older version passes on only the fields that it knows.
     pub(crate) fn merged(views: Vec<Self>) -> Self {
         let mut all = BTreeMap::<u64, ReportedServer>::new();
+        let detail = |it: &ReportedServer| it.status.as_ref().map(|status| status.program_level);
         for server in views.into_iter().flat_map(|view| view.servers) {
             let known = all.get(&server.id);
-            if known.is_none_or(|known| known.status.is_none()) {
+            if known.is_none_or(|known| known.status.is_none() || detail(known) < detail(&server)) {
                 all.insert(server.id, server);
             }
         }
@@ -158,7 +174,20 @@ impl ClusterState {
 }
 
 /// The state of all servers, as one of them reports it.
-async fn view_of(http: String) -> Result<ClusterState, Exit> {
-    let view = web::get_at(&[http], PATIENCE, "/v1/servers").await?;
-    serde_json::from_value(view).map_err(Exit::about(Code::Refused, "/v1/servers"))
+async fn view_of(cluster: Option<ClusterId>, http: String) -> Result<ClusterState, Exit> {
+    // A slow name look-up must not count as a server that does not answer.
+    drop(tenure_rt::net::resolve_all(&http).await);
+    let view = web::get_at(std::slice::from_ref(&http), PATIENCE, "/v1/servers").await?;
+    let view: ClusterState =
+        serde_json::from_value(view).map_err(Exit::about(Code::Refused, "/v1/servers"))?;
+    let is_other = |id: &String| cluster.is_some_and(|own| own.to_string() != *id);
+    let other = view
+        .up()
+        .find_map(|(_, it)| it.cluster.clone().filter(is_other));
+    match other {
+        Some(other) => Err(Exit::refused(format!(
+            "{http} belongs to another cluster, {other}"
+        ))),
+        None => Ok(view),
+    }
 }

@@ -12,17 +12,25 @@ use crate::{
 };
 use clap::{Parser, Subcommand};
 use std::process::ExitCode;
+use std::sync::LazyLock;
+use tenure_core::machine::level::Level;
 
 /// The commands that `--help` describes. It only names the others, so that it fits a screen.
 const DESCRIBED: [&str; 8] = [
     "serve", "lock", "acquire", "release", "show", "ls", "top", "doctor",
 ];
 
+/// The version, and the highest level that this program knows.
+static VERSION: LazyLock<String> = LazyLock::new(|| {
+    let level = Level::LATEST.get();
+    format!("{} (level {level})", env!("CARGO_PKG_VERSION"))
+});
+
 /// A distributed lock service.
 #[derive(Debug, Parser)]
 #[command(
     name = "tenure",
-    version,
+    version = VERSION.as_str(),
     disable_help_subcommand = true,
     mut_subcommands = |command| {
         let is_described = DESCRIBED.contains(&command.get_name());

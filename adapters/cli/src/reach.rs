@@ -6,6 +6,8 @@ use bytes::BytesMut;
 use std::io::ErrorKind;
 use std::time::Duration;
 use tenure_client::{Client, Options, Servers};
+use tenure_core::ids::ClusterId;
+use tenure_core::wire::client::{ClientConnection, ServerMessage};
 use tenure_rt::net::Stream;
 use tenure_rt::sync::mpsc;
 use tenure_rt::tls::User;
@@ -22,6 +24,8 @@ pub(crate) struct EndpointAnswer {
     pub(crate) endpoint: String,
     /// The servers of the cluster, or why this endpoint did not answer.
     pub(crate) answer: Result<Servers, String>,
+    /// The cluster of the server there, if it has sent a hello.
+    pub(crate) cluster: Option<ClusterId>,
     /// Whether nothing listens at the endpoint.
     is_refused: bool,
 }
@@ -50,48 +54,78 @@ pub(crate) async fn first_answer(endpoints: &[String]) -> Option<Servers> {
         }));
     }
     drop(tell);
-    told.recv().await
+    clock::timeout(3 * PATIENCE, told.recv()).await.flatten()
 }
 
 async fn ask_one(endpoint: String) -> EndpointAnswer {
-    let mut is_refused = false;
+    let (mut is_refused, mut cluster) = (false, None);
     let answer = match access::dialer().dial(&endpoint, PATIENCE).await {
         Err(error) => {
             is_refused = error.kind() == ErrorKind::ConnectionRefused;
             Err(error.to_string())
         }
-        Ok(stream) => match wants_tls(stream).await {
-            true => Err(
+        Ok(stream) => match greeting(stream).await {
+            Greeting::WantsTls => Err(
                 "uses TLS, and needs an API key: run `tenure login HOST:PORT`, set TENURE_API_KEY, or add --root PATH, its data directory or configuration file".to_owned(),
             ),
-            false => discover_servers(&endpoint).await,
+            Greeting::Hello(named) => {
+                cluster = Some(named);
+                discover_servers(&endpoint).await
+            }
+            Greeting::Unknown => discover_servers(&endpoint).await,
         },
     };
     EndpointAnswer {
         endpoint,
         answer,
+        cluster,
         is_refused,
     }
 }
 
-/// Whether the server expects TLS. Such a server waits for the client to begin, and answers invalid
-/// bytes with a TLS alert. A server without TLS sends a hello at once.
-async fn wants_tls(mut stream: Stream) -> bool {
+/// How a server begins a connection.
+enum Greeting {
+    /// With a hello that names its cluster.
+    Hello(ClusterId),
+    /// It expects TLS, and this client has none.
+    WantsTls,
+    /// Too late, or with something else.
+    Unknown,
+}
+
+/// Reads the hello, which a server sends at once. One that expects TLS waits for the client to begin
+/// instead, and answers invalid bytes with a TLS alert.
+async fn greeting(mut stream: Stream) -> Greeting {
     const ALERT: u8 = 21; // RFC 8446, section 5.1
-    if stream.caller().user() != User::Local {
-        return false;
-    }
+    let is_plain = stream.caller().user() == User::Local;
+    let patience = if is_plain { HELLO_PATIENCE } else { PATIENCE };
     let mut heard = BytesMut::new();
-    let hello = clock::timeout(HELLO_PATIENCE, stream.read(&mut heard)).await;
-    if hello.is_some() {
-        return false;
+    if let Some(cluster) = clock::timeout(patience, read_hello(&mut stream, &mut heard)).await {
+        return cluster.map_or(Greeting::Unknown, Greeting::Hello);
     }
     let asked = async {
-        stream.write_all(&mut BytesMut::zeroed(5)).await?;
-        stream.read(&mut heard).await
+        stream.write_all(&mut BytesMut::zeroed(5)).await.ok()?;
+        stream.read(&mut heard).await.ok()?;
+        if is_plain && heard.first() == Some(&ALERT) {
+            return Some(Greeting::WantsTls);
+        }
+        read_hello(&mut stream, &mut heard)
+            .await
+            .map(Greeting::Hello)
     };
     let asked = clock::timeout(PATIENCE, asked).await;
-    matches!(asked, Some(Ok(1..))) && heard.first() == Some(&ALERT)
+    asked.flatten().unwrap_or(Greeting::Unknown)
+}
+
+async fn read_hello(stream: &mut Stream, input: &mut BytesMut) -> Option<ClusterId> {
+    let mut connection = ClientConnection::default();
+    loop {
+        match connection.read(input).ok()?.map(|heard| heard.message) {
+            Some(ServerMessage::Hello { cluster, .. }) => return Some(cluster),
+            None if stream.read(input).await.ok()? > 0 => {}
+            Some(_) | None => return None,
+        }
+    }
 }
 
 async fn discover_servers(endpoint: &str) -> Result<Servers, String> {

@@ -280,6 +280,7 @@ impl Parent {
 fn stopped(error: HostError) -> Exit {
     let code = match &error {
         HostError::Removed(_) | HostError::Halt(Halt::Removed { .. }) => Code::NotAMember,
+        HostError::Superseded(_) => Code::Config,
         HostError::Halt(_) | HostError::Failed(_) | HostError::Disk { .. } => Code::Stopped,
     };
     Exit::new(code, error)
@@ -310,6 +311,7 @@ fn not_started(serve: &Serve, error: StartError) -> Exit {
         | StartError::Founder(_)
         | StartError::Mixed
         | StartError::OtherList(_)
+        | StartError::OtherCluster(_)
         | StartError::Join(
             JoinError::Token { .. }
             | JoinError::Unproved

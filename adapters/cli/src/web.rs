@@ -88,6 +88,11 @@ pub(crate) async fn download(
             Ok(Downloaded::Problem(status @ (429 | 500..), body)) => {
                 failures.push(format!("{http}: {}", refused(status, &body).message));
             }
+            Ok(Downloaded::Problem(404, _)) => {
+                failures.push(format!(
+                    "{http}: its version does not have this function: upgrade it"
+                ));
+            }
             Ok(Downloaded::Problem(status, body)) => return Err(refused(status, &body)),
             Err(error) => failures.push(format!("{http}: {error}")),
         }

@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
 use tenure_core::ids::{Ballot, RecordNo, SegmentNo, Slot};
+use tenure_core::machine::level::Level;
 use tenure_core::node::input::Space;
 use tenure_core::replica::record::Record;
 use tenure_core::wal::end::LogEnd;
@@ -233,6 +234,19 @@ impl Disk {
         let pending = durable.promise(ballot, membership);
         self.superblock = Some(self.shared.or_fail(self.superblock_file.write(pending))?);
         lock(&self.shared.counters).promises += 1;
+        Ok(())
+    }
+
+    /// Writes a level to the superblock. It is durable when this returns.
+    ///
+    /// # Errors
+    ///
+    /// As for [`Disk::promise`].
+    pub fn store_level(&mut self, level: Level) -> Result<(), DiskError> {
+        self.shared.check()?;
+        let durable = self.superblock.take().ok_or(DiskError::SuperblockAway)?;
+        let pending = durable.store_level(level);
+        self.superblock = Some(self.shared.or_fail(self.superblock_file.write(pending))?);
         Ok(())
     }
 

@@ -22,6 +22,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 use tenure_core::ids::{ClusterId, Incarnation, NodeId, SegmentNo, SnapshotId};
 use tenure_core::machine::Machine;
+use tenure_core::machine::level::Level;
 use tenure_core::replica::record::Recovered;
 use tenure_core::wal::end::Reached;
 use tenure_core::wal::recovery::{Floor, Recovery, Tail, has_only_stray_bytes};
@@ -57,6 +58,8 @@ impl Owner {
 pub struct DiskOptions {
     /// The sizes of new segments.
     pub sizes: Sizes,
+    /// The level that a new superblock stores.
+    pub level: Level,
     /// Where to report operations on files. The receiver must read them while the disk is used.
     pub trace: Option<SyncSender<FileEvent>>,
     /// The wall clock at this start, which tells it from other starts with the same data. Zero if
@@ -132,7 +135,7 @@ impl Disk {
             }
             segments.remove(number)?;
         }
-        let first = superblock::format(identity, config);
+        let first = superblock::format_at(options.level, identity, config);
         SuperblockFile::make(&unfinished, first, files.clone())?;
         files.sync_folder(dir)?;
         let number = SegmentNo::new(1);

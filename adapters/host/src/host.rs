@@ -12,7 +12,8 @@ use std::collections::VecDeque;
 use std::io;
 use std::time::Duration;
 use tenure_core::config::Membership;
-use tenure_core::ids::{Ballot, NodeId, RecordNo, Slot, SnapshotId};
+use tenure_core::ids::{Ballot, ClusterId, NodeId, RecordNo, Slot, SnapshotId};
+use tenure_core::machine::level::Level;
 use tenure_core::node::input::{Input, Space};
 use tenure_core::node::output::{Halt, Output};
 use tenure_core::node::{Node, View};
@@ -81,6 +82,12 @@ pub enum HostError {
     /// Peers reported that this server is not a member any more.
     #[error("stopped, because this server is no longer a member: {0}")]
     Removed(String),
+    /// A peer belongs to a cluster that was restored from a backup of this one.
+    #[error(
+        "stopped, because cluster {0} was restored from a backup of this server's cluster, and replaces it: \
+         empty the data directory, and join the restored cluster"
+    )]
+    Superseded(ClusterId),
     /// The disk failed.
     #[error("stopped, because the log can't be {doing}: {error}")]
     Disk {
@@ -142,6 +149,10 @@ pub struct Host<N, L: Log, P> {
     trailing_seal_at: Option<HostTime>,
     /// The last promise that the node requested while a truncation has the superblock.
     promise: Option<(Ballot, Option<Membership>)>,
+    /// The level that the node asked to store, likewise.
+    level_to_store: Option<Level>,
+    /// The level of the machine that was logged last.
+    level: Option<Level>,
     /// Whether a truncation has the superblock.
     truncating: bool,
     /// The truncation that follows.
@@ -189,6 +200,8 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
             appended: None,
             trailing_seal_at: None,
             promise: None,
+            level_to_store: None,
+            level: None,
             truncating: false,
             truncate: None,
             event: None,
@@ -275,6 +288,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
         self.audit.tell_rest(now);
         if let Some(view) = self.node.view() {
             self.metrics.see(&view, now);
+            telling::log_level(&mut self.level, &view);
             let ends = &self.metrics.api_key_end;
             self.api_keys.look(&view, now, ends);
             for (than, tell) in self.asked_age.drain(..) {
@@ -298,6 +312,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
                 Output::Reply { tag, reply } => self.callers.deliver(tag, reply, now),
                 Output::Append { number, record } => self.to_append.push_back((number, record)),
                 Output::Promise { ballot, membership } => self.promise = Some((ballot, membership)),
+                Output::StoreLevel { level } => self.level_to_store = Some(level),
                 Output::Load { from, upto } => loads.push((from, upto)),
                 Output::SnapshotChunk {
                     slot,
@@ -341,9 +356,10 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
                 self.failed = Some(reason.into());
                 Ok(())
             }
-            Halt::TwoValues { .. } | Halt::StateDiverged { .. } | Halt::Unreadable { .. } => {
-                Err(reason.into())
-            }
+            Halt::TwoValues { .. }
+            | Halt::StateDiverged { .. }
+            | Halt::UnknownLevel { .. }
+            | Halt::Unreadable { .. } => Err(reason.into()),
         }
     }
 

@@ -7,6 +7,7 @@ use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
 use tenure_core::ids::{Ballot, RecordNo, Slot, SnapshotId};
 use tenure_core::machine::Machine;
+use tenure_core::machine::level::Level;
 use tenure_core::node::input::Space;
 use tenure_core::node::output::Received;
 use tenure_core::replica::record::Record;
@@ -82,6 +83,17 @@ pub trait Log: Send + 'static {
     ///
     /// The disk failed.
     fn promise(&mut self, ballot: Ballot, membership: Option<Membership>) -> io::Result<()>;
+
+    /// Writes a level to the superblock. It is durable when this returns. A log that is always made
+    /// at the latest level never gets this call.
+    ///
+    /// # Errors
+    ///
+    /// The disk failed.
+    fn store_level(&mut self, level: Level) -> io::Result<()> {
+        let _ = level;
+        Err(io::ErrorKind::Unsupported.into())
+    }
 
     /// Waits for files that are being prepared. The host calls this before the same process opens
     /// the disk again, since the failure of a sync would be missed otherwise.

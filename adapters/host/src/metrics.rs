@@ -16,6 +16,7 @@ use prometheus::{
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tenure_core::machine::answer::Answer;
+use tenure_core::machine::level::Level;
 use tenure_core::node::View;
 use tenure_core::node::input::{Ask, Space};
 use tenure_core::node::output::{OperatorEvent, Reply};
@@ -61,6 +62,12 @@ impl Metrics {
     ///
     /// `registry` already has the metrics of another host.
     pub fn new(registry: &Registry) -> Self {
+        let help =
+            "Always 1. The labels are the program's version and the highest level that it knows.";
+        let build = Opts::new("tenure_build_info", help)
+            .const_label("version", env!("CARGO_PKG_VERSION"))
+            .const_label("level", Level::LATEST.get().to_string());
+        shown(registry, IntGauge::with_opts(build)).set(1);
         Self {
             node: OfNode::new(registry),
             requests: Requests::new(registry),
@@ -85,6 +92,7 @@ pub(crate) struct OfNode {
     gives_locks: IntGauge,
     decided: IntGauge,
     applied: IntGauge,
+    level: IntGauge,
     locks: IntGauge,
     grants: IntGauge,
     tickets: IntGauge,
@@ -137,6 +145,7 @@ impl OfNode {
                 "tenure_log_applied_slot",
                 "Last position of the log that this server has applied.",
             ),
+            level: gauge("tenure_level", "Level of the rules in use."),
             locks: gauge("tenure_locks", "Locks with holders or waiting claims."),
             grants: gauge("tenure_grants", "Current grants."),
             tickets: gauge("tenure_tickets", "Waiting claims."),
@@ -184,6 +193,9 @@ impl OfNode {
         self.gives_locks.set(i64::from(view.gives_locks));
         self.decided.set(as_gauge(view.decided.get()));
         self.applied.set(as_gauge(view.applied.get()));
+        let has_level = view.applied.get() > 0;
+        self.level
+            .set(i64::from(has_level) * i64::from(view.machine.level().get()));
         self.locks.set(as_gauge(view.machine.locks_len()));
         self.grants.set(as_gauge(view.machine.grants_len()));
         self.tickets.set(as_gauge(view.machine.tickets_len()));

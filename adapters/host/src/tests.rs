@@ -139,6 +139,7 @@ impl Steps for Script {
             Input::Peer { .. } => self.events.add("heard"),
             Input::Loaded { .. } => self.load(out),
             Input::Tick
+            | Input::LevelStored { .. }
             | Input::ChunkStored { .. }
             | Input::HandOver { .. }
             | Input::Secrets { .. }

@@ -17,12 +17,21 @@ use tenure_core::bootstrap::Bootstrap;
 use tenure_core::config::{Config, Member, Shared};
 use tenure_core::ids::{ClusterId, Incarnation, NodeId};
 use tenure_core::machine::Machine;
+use tenure_core::machine::level::Level;
 use tenure_core::node::Secrets;
 use tenure_disk::{DirectoryLock, Disk, DiskOptions, Owner};
 use tenure_rt::net::{Dialer, Listener};
 use tenure_rt::select;
 use tenure_rt::sync::watch;
 use tenure_tcp::native;
+
+pub use other_cluster::OtherClusterError;
+pub(crate) use other_cluster::mark_superseded;
+
+mod other_cluster;
+
+/// The number of a server that founds a cluster alone.
+const FOUNDER: NodeId = NodeId::new(1);
 
 /// Where peers and clients connect while a server founds a cluster.
 pub(crate) struct BootstrapListeners<'l> {
@@ -41,16 +50,7 @@ pub(crate) async fn owner(
 ) -> Result<Owner, StartError> {
     let dir = &settings.data;
     if let Some(owner) = Disk::owner(dir)? {
-        bootstrap_file::remove(dir);
-        return match &settings.origin {
-            ClusterSource::Bootstrap(_) => Err(StartError::NotEmpty(dir.clone())),
-            ClusterSource::Restore(_) => Err(StartError::RestoreOver(dir.clone())),
-            ClusterSource::Listed(config) | ClusterSource::Dev(config) => Ok(Owner {
-                cluster: config.cluster(),
-                node: config.me(),
-            }),
-            ClusterSource::Join(_) | ClusterSource::Remembered => Ok(owner),
-        };
+        return with_data(settings, owner, &lobby.dialer).await;
     }
     let mut restored = None;
     let (node, genesis, incarnation) = match &settings.origin {
@@ -67,13 +67,13 @@ pub(crate) async fn owner(
             (config.me(), config.shared().clone(), draw()?)
         }
         ClusterSource::Bootstrap(None) => {
-            let (node, genesis) = found_alone(&settings.member)?;
-            (node, genesis, draw()?)
+            let genesis = found_alone(ClusterId(random()?), &settings.member)?;
+            (FOUNDER, genesis, draw()?)
         }
         ClusterSource::Restore(file) => {
-            let (node, genesis) = found_alone(&settings.member)?;
-            restored = Some(restore(settings, file, &genesis)?);
-            (node, genesis, draw()?)
+            let (genesis, state) = restore(settings, file)?;
+            restored = Some(state);
+            (FOUNDER, genesis, draw()?)
         }
         ClusterSource::Join(how) => {
             let ours = known_key(settings)?;
@@ -90,11 +90,45 @@ pub(crate) async fn owner(
     };
     let cluster = genesis.cluster();
     let owner = Owner { cluster, node };
-    let identity = owner.identity(incarnation);
-    let (config, options) = (genesis.encode(), DiskOptions::default());
+    // A server that joins learns the level from the log. Its cluster may still step back.
+    let joins = matches!(settings.origin, ClusterSource::Join(_));
+    let options = DiskOptions {
+        level: if joins { Level::FIRST } else { Level::LATEST },
+        ..DiskOptions::default()
+    };
+    other_cluster::forget_superseded(dir)?;
+    let (identity, config) = (owner.identity(incarnation), genesis.encode());
     Disk::format_with(dir, identity, config, restored.as_mut(), &options)?;
     bootstrap_file::remove(dir);
+    if !joins && restored.is_none() {
+        let members = genesis.members().len();
+        tracing::info!(%cluster, members, "a new cluster is founded, without any locks");
+    }
     Ok(owner)
+}
+
+/// The expected owner of a data directory that belongs to `found`, if the settings fit it.
+async fn with_data(
+    settings: &Settings,
+    found: Owner,
+    dialer: &Dialer,
+) -> Result<Owner, StartError> {
+    let dir = &settings.data;
+    bootstrap_file::remove(dir);
+    other_cluster::check_not_superseded(dir)?;
+    match &settings.origin {
+        ClusterSource::Bootstrap(_) => Err(StartError::NotEmpty(dir.clone())),
+        ClusterSource::Restore(_) => Err(StartError::RestoreOver(dir.clone())),
+        ClusterSource::Listed(config) | ClusterSource::Dev(config) => Ok(Owner {
+            cluster: config.cluster(),
+            node: config.me(),
+        }),
+        ClusterSource::Join(how) => {
+            other_cluster::check_invitation((dir, found.cluster), how, dialer).await?;
+            Ok(found)
+        }
+        ClusterSource::Remembered => Ok(found),
+    }
 }
 
 /// The token key, if it exists before this server has data. An invited server gets it with the
@@ -106,13 +140,16 @@ pub(crate) fn known_key(settings: &Settings) -> Result<Option<Secrets>, TokenKey
     }
 }
 
-/// The first state of the new cluster `genesis`, from a backup. The operator must provide a token key:
-/// with a new one that was made by mistake, no API key would work.
-fn restore(settings: &Settings, file: &Path, genesis: &Shared) -> Result<Machine, StartError> {
+/// The first configuration and state of a new cluster, from a backup. The operator must provide a
+/// token key: with a new one that was made by mistake, no API key would work.
+fn restore(settings: &Settings, file: &Path) -> Result<(Shared, Machine), StartError> {
     let backup = Backup::read(file)?;
     let no_key = || StartError::RestoreKey(settings.token_key.path().to_owned());
     let secrets = known_key(settings)?.ok_or_else(no_key)?;
-    Ok(backup.restore(genesis, &secrets)?)
+    let cluster = backup.header().cluster.successor(random()?);
+    let genesis = found_alone(cluster, &settings.member)?;
+    let state = backup.restore(&genesis, &secrets)?;
+    Ok((genesis, state))
 }
 
 /// Waits until all members of the list are there and agree, and stores the IDs of their data
@@ -125,7 +162,7 @@ async fn found_together(
     // Fail for a missing key before waiting for other servers.
     key::load(&settings.token_key)?;
     let dir = &settings.data;
-    std::fs::create_dir_all(dir)?;
+    tenure_disk::create_private_folder(dir)?;
     let lock = DirectoryLock::take(dir)?;
     let kept = bootstrap_file::load(dir)?;
     let bootstrap = Bootstrap::begin(config.clone(), kept, draw()?)?;
@@ -147,17 +184,19 @@ fn draw() -> io::Result<Incarnation> {
     Ok(Incarnation::new(getrandom::u64()?))
 }
 
-/// A new cluster with a random ID, and with this server as its only member.
-fn found_alone(member: &Member) -> Result<(NodeId, Shared), StartError> {
-    let mut cluster = [0; 16];
-    getrandom::fill(&mut cluster).map_err(io::Error::from)?;
-    let node = NodeId::new(1);
+fn random<const BYTES: usize>() -> io::Result<[u8; BYTES]> {
+    let mut bytes = [0; BYTES];
+    getrandom::fill(&mut bytes)?;
+    Ok(bytes)
+}
+
+/// The first configuration of a cluster with this server as its only member.
+fn found_alone(cluster: ClusterId, member: &Member) -> Result<Shared, StartError> {
     let member = Member {
-        node,
+        node: FOUNDER,
         ..member.clone()
     };
-    let genesis = Shared::genesis(ClusterId(cluster), vec![member]);
-    Ok((node, genesis.map_err(StartError::Founder)?))
+    Shared::genesis(cluster, vec![member]).map_err(StartError::Founder)
 }
 
 #[cfg(test)]

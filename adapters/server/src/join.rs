@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_core::config::{ConfigRelation, Member, Shared};
 use tenure_core::ids::NodeId;
+use tenure_core::machine::level::Level;
 use tenure_core::node::Secrets;
 use tenure_core::values::{Invitation, bare};
 use tenure_http::ask::{Ask, ask_there};
@@ -95,12 +96,14 @@ pub(crate) async fn join(
         None => return Err(JoinError::NoKey),
     };
     let key_id = ours.map(key::id);
+    let level = Level::LATEST.get().to_string();
     let form = [
         (proof.0, proof.1.as_str()),
         ("peer", &member.peer),
         ("client", &member.client),
         ("http", &member.http),
         ("location", &member.location),
+        ("level", &level),
     ];
     let ask = Ask {
         method: "POST",
@@ -176,7 +179,7 @@ async fn ask_all(
                     return Err(JoinError::OtherKey(address));
                 }
             }
-            let answer = ask_there(dialer, (address, name), ask);
+            let answer = ask_one(dialer, (address, name), ask);
             let answer = clock::timeout(ANSWER_PATIENCE, answer);
             last = match answer.await {
                 Some(Ok((200, body))) => match read(&body) {
@@ -193,6 +196,22 @@ async fn ask_all(
         }
     }
     Ok(Err(last))
+}
+
+/// Asks one server. The programs of levels 1 and 2 refuse the last field, `level`, and are asked
+/// again without it.
+async fn ask_one(
+    dialer: &Dialer,
+    at: (SocketAddr, &str),
+    ask: &Ask<'_>,
+) -> io::Result<(u16, Value)> {
+    let (status, body) = ask_there(dialer, at, ask).await?;
+    match ask.form.split_last() {
+        Some(((last, _), form)) if body["code"] == "unknown-field" && body["field"] == *last => {
+            ask_there(dialer, at, &Ask { form, ..*ask }).await
+        }
+        _ => Ok((status, body)),
+    }
 }
 
 /// Returns the text of an error if another member may answer differently, or if it is temporary.

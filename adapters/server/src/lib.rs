@@ -23,6 +23,7 @@ pub mod settings;
 mod web;
 
 pub use boot::check_data;
+pub use first::OtherClusterError;
 pub use given::{GivenFileError, reload_certificates};
 pub use join::{JoinError, invitation};
 pub use root::{RootAccess, RootError};

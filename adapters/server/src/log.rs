@@ -6,6 +6,7 @@ use std::io;
 use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
 use tenure_core::ids::{Ballot, RecordNo, Slot, SnapshotId};
+use tenure_core::machine::level::Level;
 use tenure_core::machine::snapshot::Restore;
 use tenure_core::node::input::Space;
 use tenure_core::node::output::Received;
@@ -78,6 +79,10 @@ impl Log for FileLog {
 
     fn promise(&mut self, ballot: Ballot, membership: Option<Membership>) -> io::Result<()> {
         Ok(self.disk.promise(ballot, membership)?)
+    }
+
+    fn store_level(&mut self, level: Level) -> io::Result<()> {
+        Ok(self.disk.store_level(level)?)
     }
 
     fn close(&mut self) -> io::Result<()> {

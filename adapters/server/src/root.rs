@@ -6,6 +6,7 @@ use crate::members_file;
 use crate::settings::{Settings, SettingsError, TokenKey};
 use std::path::{Path, PathBuf};
 use tenure_core::config::{Member, Shared};
+use tenure_core::ids::ClusterId;
 use tenure_rt::net::{Dialer, OnLoopback};
 use tenure_rt::tls::{Authorities, Connector, IssueError, OwnCertificate};
 
@@ -38,6 +39,8 @@ pub struct RootAccess {
     pub authorities: Vec<String>,
     /// The members, as this server last knew them.
     pub members: Vec<Member>,
+    /// The cluster of the data directory, if that is known.
+    pub cluster: Option<ClusterId>,
 }
 
 impl RootAccess {
@@ -62,10 +65,15 @@ impl RootAccess {
         };
         let authorities = Authorities::of(&key::load(&token_key)?)?;
         let root = OwnCertificate::root(&authorities)?;
+        let known = last_config(&data);
         Ok(Self {
+            cluster: known.as_ref().map(Shared::cluster),
             dialer: Dialer::with(Connector::within(&root), OnLoopback::Either),
             authorities: authorities.ids().iter().map(ToString::to_string).collect(),
-            members: with_own(members_of(&data), own),
+            members: with_own(
+                known.as_ref().map_or(&[][..], Shared::members).to_vec(),
+                own,
+            ),
         })
     }
 }
@@ -78,13 +86,12 @@ fn with_own(mut members: Vec<Member>, own: Option<Member>) -> Vec<Member> {
     members
 }
 
-/// The members that a server last knew. Several development servers have folders next to their
-/// common key.
-fn members_of(data: &Path) -> Vec<Member> {
+/// The configuration that a server last knew. Several development servers have folders next to
+/// their common key.
+fn last_config(data: &Path) -> Option<Shared> {
     let inside = std::fs::read_dir(data).into_iter().flatten().flatten();
     let mut folders: Vec<PathBuf> = inside.map(|entry| entry.path()).collect();
     folders.sort();
     let mut places = std::iter::once(data.to_owned()).chain(folders);
-    let known = places.find_map(|folder| members_file::last(&folder));
-    known.as_ref().map_or(&[][..], Shared::members).to_vec()
+    places.find_map(|folder| members_file::last(&folder))
 }

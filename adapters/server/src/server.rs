@@ -21,6 +21,7 @@ use std::path::PathBuf;
 use std::pin::Pin;
 use tenure_core::config::{Config, Shared};
 use tenure_core::ids::{Boot, Fence, NodeId, Seed};
+use tenure_core::machine::level::Level;
 use tenure_core::node;
 use tenure_core::node::{Node, Secrets};
 use tenure_core::replica::record::Recovered;
@@ -59,6 +60,7 @@ pub struct Server {
     counting: Counting,
     web: Serving,
     has_tls: bool,
+    data: PathBuf,
 }
 
 impl Server {
@@ -103,6 +105,8 @@ impl Server {
         let contacts = contacts(settings, newest.as_ref());
         let (handshake, store) = admission(settings, &disk, config, recovered.boot)?;
         let (publisher, published) = tenure_host::publish(config.clone());
+        let level = disk.superblock().map_or(Level::LATEST, |block| block.level);
+        publisher.set_stored_level(level);
         let mesh = Mesh::start(
             (contacts, security.dialer()),
             published.clone(),
@@ -137,6 +141,7 @@ impl Server {
 
         let (origin, now) = (origin(genesis), clock::now());
         let node = Node::boot(config, origin, recovered, restored, &secrets, seed, now);
+        let node = node.with_stored_level(level);
         let node = node.knowing(security.authorities());
         let (counting, log) = (disk.counting(), FileLog::new(disk, keeper));
         let host = Host::new(node, log, mesh, inbox, options(config, metrics));
@@ -149,6 +154,7 @@ impl Server {
             counting,
             web,
             has_tls: listening.has_tls,
+            data: settings.data.clone(),
         })
     }
 
@@ -191,6 +197,9 @@ impl Server {
     pub fn run(self) -> Compiled<'static, Result<(), HostError>> {
         Box::pin(async move {
             let ended = self.host.run().await;
+            if let Err(HostError::Superseded(by)) = &ended {
+                first::mark_superseded(&self.data, *by);
+            }
             self.web.end().await;
             ended
         })
@@ -213,7 +222,7 @@ fn snapshot_path(data: PathBuf) -> SnapshotPath {
 fn origin(genesis: Shared) -> node::Origin {
     node::Origin {
         genesis,
-        fence_floor: Fence::new(clock::since_1970().as_secs() << 20),
+        fence_floor: Fence::floor_at(clock::since_1970()),
     }
 }
 

@@ -24,9 +24,11 @@ use tenure_rt::tls::{PeerIdentity, User};
 use tenure_rt::{clock, lock, select, spawn};
 
 mod contacts;
+mod outage;
 mod refusals;
 
 pub use contacts::Contacts;
+use outage::Outage;
 use refusals::HelloRefusalLog;
 
 /// Limits for data that the network has not accepted. More data is dropped, as a network would do.
@@ -99,6 +101,8 @@ struct PeerLink {
     generation: u64,
     /// The header of every frame on this connection. It repeats what this server's hello said.
     header: Header,
+    /// The hello of the peer.
+    hello: Hello,
     writer: WriteEnd,
 }
 
@@ -196,6 +200,8 @@ impl MeshState {
         let mut admission = lock(&self.admission);
         let config = Config::clone(&self.published.now());
         admission.handshake.update(config);
+        let level = self.published.stored_level();
+        admission.handshake.require_level(level);
         admission
     }
 
@@ -227,11 +233,12 @@ impl MeshState {
         }
     }
 
-    /// Closes the connections of former members. They learn the reason when they connect again.
+    /// Closes the connections of former members, and of peers that do not know the stored level. They
+    /// learn the reason when they connect again.
     fn part(&self) {
-        let config = self.published.now();
+        let (config, level) = (self.published.now(), self.published.stored_level());
         for (peer, link) in &*lock(&self.links) {
-            if !config.may_be_peer(*peer) {
+            if !config.may_be_peer(*peer) || link.hello.check_level(level).is_err() {
                 link.writer.hang_up();
             }
         }
@@ -325,10 +332,12 @@ impl MeshState {
         let me = self.published.now().me();
         // Which of the peer's addresses to use. It changes only when an attempt fails.
         let mut turn = 0;
+        let mut outage = Outage::default();
         loop {
             if peer > me {
                 clock::sleep(KNOCK_AFTER).await;
                 if lock(&self.links).contains_key(&peer) {
+                    outage = Outage::default();
                     continue;
                 }
             }
@@ -339,11 +348,14 @@ impl MeshState {
             };
             let ended = match self.greet_called(peer, &address).await {
                 Ok(met) => {
-                    backoff = BACKOFF_MIN;
+                    (backoff, outage) = (BACKOFF_MIN, Outage::default());
                     self.run(met).await
                 }
                 Err(ended) => {
                     turn += 1;
+                    if ended.is_unreachable() && outage.is_due(clock::now()) {
+                        tracing::warn!(%peer, address, error = %ended, "a server can't be reached");
+                    }
                     ended
                 }
             };
@@ -418,8 +430,12 @@ impl MeshState {
     async fn run(&self, met: Met) -> LinkError {
         let (hello, caller) = (met.hello, met.stream.caller().clone());
         let peer = hello.node;
+        // The level may have been stored since the peer was admitted.
+        if let Err(refusal) = hello.check_level(self.published.stored_level()) {
+            return LinkError::Refused(refusal);
+        }
         let (writer, mut reader) = duplex::split(met.stream, LIMITS);
-        let generation = self.link_up(peer, met.header, writer);
+        let generation = self.link_up(hello, met.header, writer);
         let heard = async {
             self.sender.link(peer, true).await?;
             select! { biased;
@@ -467,12 +483,13 @@ impl MeshState {
 
     /// The latest connection to a peer replaces the previous one. The peer has opened it, and knows
     /// better whether the previous one still works.
-    fn link_up(&self, peer: NodeId, header: Header, writer: WriteEnd) -> u64 {
-        let mut links = lock(&self.links);
+    fn link_up(&self, hello: Hello, header: Header, writer: WriteEnd) -> u64 {
+        let (peer, mut links) = (hello.node, lock(&self.links));
         let generation = links.get(&peer).map_or(1, |link| link.generation + 1);
         let link = PeerLink {
             generation,
             header,
+            hello,
             writer,
         };
         if let Some(old) = links.insert(peer, link) {

@@ -84,7 +84,7 @@ impl Machine {
     fn audit_sessions(&self) -> Checked {
         for (_, session) in self.sessions.iter() {
             must(
-                session.id < Origin::after(self.applied).session(),
+                session.id < self.session_id(Origin::after(self.applied)),
                 "a session was made by an applied slot",
             )?;
             for grant in self.grants_of(session) {

@@ -25,6 +25,7 @@ mod claim;
 mod field;
 mod notice;
 
+pub(super) use notice::decode_start_note;
 pub use notice::{decode_notice, decode_start, encode_notice, encode_start};
 
 /// Why bytes are not a valid command.

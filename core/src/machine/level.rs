@@ -1,20 +1,23 @@
 //! Levels: the versions of the rules by which the log is applied.
 //!
 //! While a cluster is upgraded, servers of two versions apply the same log and must reach the same
-//! state. So a change of what an entry does belongs to a new [`Level`]. Each server reports in the
-//! log which level it knows. Once all members have done so under one leader, that leader raises the
-//! level by an entry. All servers follow the new rules from there on.
+//! state. So a change of what an entry does belongs to a new [`Level`], which begins in four steps.
+//! Each is a [`Notice`] in the log, and all must be made under one leader:
 //!
-//! These reports are [`Notice`]s. The first release counts them as unreadable commands and
-//! otherwise ignores them.
+//! 1. Each server reports the highest level that it knows.
+//! 2. When all members know a level, the leader asks them to store it.
+//! 3. Each server writes the level into its superblock, and reports that. From then on an older
+//!    program refuses its data directory, and the server refuses peers that run such a program.
+//! 4. When all members have stored the level, the leader raises it. It applies to all later entries.
 //!
-//! Why not otherwise: a version in the hello between servers would not do, because the first
-//! release refuses every version but its own. Neither would commands that older servers refuse
-//! while the others apply them, because their states would then differ.
+//! The programs of levels 1 and 2 count a notice that they do not know as an unreadable command, and
+//! go on. So steps 2 and 3 are what keeps them from entries that they would apply wrongly. A rise to
+//! level 2 has neither, because the program of that level stores nothing.
 
 use super::Machine;
 use super::codec;
-use crate::ids::{Boot, NodeId, Slot};
+use crate::ids::{Boot, Fence, NodeId, Slot};
+use alloc::collections::BTreeMap;
 use bytes::Bytes;
 
 /// A version of the rules by which the log is applied. A higher level includes those below.
@@ -42,6 +45,11 @@ impl Level {
         }
     }
 
+    /// Whether servers store this level before it begins.
+    pub const fn is_stored(self) -> bool {
+        self.0 >= Self::SENDER_TIME.0
+    }
+
     /// The number of the level.
     pub const fn get(self) -> u16 {
         self.0
@@ -67,11 +75,36 @@ pub enum Notice {
         /// The number of the highest level, which may be unknown to this program.
         level: u16,
     },
+    /// The leader asks all servers to store this level.
+    Store {
+        /// The number of the level.
+        level: u16,
+    },
+    /// A server reports that its superblock has this level.
+    Stored {
+        /// The server.
+        node: NodeId,
+        /// The number of the level.
+        level: u16,
+    },
     /// The leader raises the level. It applies to all later entries.
     Rise {
-        /// The new level.
-        level: Level,
+        /// The number of the new level.
+        level: u16,
     },
+}
+
+/// The progress towards the next level under the present leader. It is not part of the agreed state.
+#[derive(Debug, Default)]
+pub(super) struct Upgrade {
+    /// The level that each server knows, with the start in which it reported that.
+    known: BTreeMap<NodeId, (Boot, u16)>,
+    /// The level that the leader has asked the servers to store.
+    requested: Option<Level>,
+    /// The level that each server has stored.
+    stored: BTreeMap<NodeId, u16>,
+    /// The level of the log, if this program does not know it.
+    unknown: Option<u16>,
 }
 
 impl Machine {
@@ -85,33 +118,86 @@ impl Machine {
         }
     }
 
-    /// Whether this start of `node` has reported its level under the present leader.
-    pub(crate) fn has_said_level(&self, node: NodeId, boot: Boot) -> bool {
-        let said = self.known_levels.get(&node);
-        said.is_some_and(|(said, _)| *said == boot)
+    /// The level by which the next entry would have to be applied, if this program does not know it.
+    /// Then the machine must get no further entry.
+    pub const fn unknown_level(&self) -> Option<u16> {
+        self.upgrade.unknown
     }
 
-    /// The highest level that all members know in their latest starts, if it is above the present
-    /// one.
-    pub(crate) fn next_level(&self, is_latest: impl Fn(NodeId, Boot) -> bool) -> Option<Level> {
-        let members = self.shared.members().iter();
-        let known = members.map(|member| {
-            let (boot, level) = self.known_levels.get(&member.node)?;
-            is_latest(member.node, *boot).then_some(*level)
+    /// The level that a server's superblock must have.
+    pub(crate) fn level_to_store(&self) -> Option<Level> {
+        let level = self.upgrade.requested.max(Some(self.level()));
+        level.filter(|level| level.is_stored())
+    }
+
+    /// Whether this start of `node` has reported the level that it knows.
+    pub(crate) fn has_reported_level(&self, node: NodeId, boot: Boot) -> bool {
+        let known = self.upgrade.known.get(&node);
+        known.is_some_and(|(reported_by, _)| *reported_by == boot)
+    }
+
+    /// Whether `node` has reported that it has stored `level`.
+    pub(crate) fn has_stored_level(&self, node: NodeId, level: Level) -> bool {
+        self.upgrade.stored.get(&node) >= Some(&level.0)
+    }
+
+    /// The leader's next step towards a higher level, if any. Only reports of starts that are
+    /// running count: a server that is down may come back with an older program.
+    pub(crate) fn next_upgrade_step(
+        &self,
+        is_running: impl Fn(NodeId, Boot) -> bool,
+    ) -> Option<Notice> {
+        let mut members = self.shared.members().iter();
+        let known = members.clone().map(|member| {
+            let (boot, level) = self.upgrade.known.get(&member.node)?;
+            is_running(member.node, *boot).then_some(*level)
         });
-        let least = known.min()??;
-        let next = Level(least.min(Level::LATEST.0));
-        (next > self.level).then_some(next)
+        let next = Level(known.min()??.min(Level::LATEST.0));
+        let level = next.0;
+        if next <= self.level {
+            None
+        } else if !next.is_stored() || members.all(|it| self.has_stored_level(it.node, next)) {
+            Some(Notice::Rise { level })
+        } else {
+            (self.upgrade.requested < Some(next)).then_some(Notice::Store { level })
+        }
     }
 
     /// Handles a command whose header cannot be read. It is a notice or garbage.
-    pub(super) fn hear_notice(&mut self, command: &Bytes) {
+    pub(super) fn on_notice(&mut self, command: &Bytes) {
         match codec::decode_notice(command) {
             Some(Notice::Knows { node, boot, level }) => {
-                self.known_levels.insert(node, (boot, level));
+                self.upgrade.known.insert(node, (boot, level));
+                // That server may have missed the request, in a restart or behind a snapshot.
+                self.upgrade.requested = None;
             }
-            Some(Notice::Rise { level }) => self.level = self.level.max(level),
+            Some(Notice::Store { level }) => self.upgrade.requested = Level::new(level),
+            Some(Notice::Stored { node, level }) => {
+                self.upgrade.stored.insert(node, level);
+            }
+            Some(Notice::Rise { level }) => self.raise_level(level),
             None => {}
+        }
+    }
+
+    fn raise_level(&mut self, number: u16) {
+        match Level::new(number) {
+            Some(level) => self.level = self.level.max(level),
+            None if number > Level::LATEST.0 => self.upgrade.unknown = Some(number),
+            None => {}
+        }
+    }
+
+    /// Handles the note of a leader's first entry. That of the first leader founds the cluster.
+    pub(super) fn on_start_note(&mut self, note: &[u8]) {
+        match codec::decode_start_note(note) {
+            Ok((floor, level)) if self.fence_floor == Fence::default() => {
+                (self.fence_floor, self.level) = (floor, Level::FIRST);
+                self.raise_level(level);
+            }
+            Ok((_, level)) if level <= self.level.0 => {}
+            // The program of the present level cannot read a note with a higher one, and counts it.
+            Ok(_) | Err(_) => self.unreadable += 1,
         }
     }
 }

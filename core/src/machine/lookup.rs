@@ -65,7 +65,9 @@ impl Machine {
                 fence > zone.map_or(self.fence_floor, |zone| zone.fence)
             }
             Found::Ticket(id) => !self.is_past(id),
-            Found::Session(id) | Found::HeldBy(id) => id >= Origin::after(self.applied).session(),
+            Found::Session(id) | Found::HeldBy(id) => {
+                id >= self.session_id(Origin::after(self.applied))
+            }
         }
     }
 

@@ -44,7 +44,7 @@ impl Machine {
         if let Some(dead) = self.plan_session(command, identifier)? {
             self.end_session(dead, Ending::Expired, events);
         }
-        let id = origin.session();
+        let id = self.session_id(origin);
         let deadline = self.stamp.plus(Duration::from_millis(ttl_ms));
         let connections =
             |grace_ms| SessionConnections::new(grace_ms, command.command_id, deadline);

@@ -6,19 +6,26 @@
 //! client release the lock of a new one. Fences and slots therefore continue above a bound that
 //! grows with the time of day, faster than any cluster counts (rule 31). A fixed distance from the
 //! backup would fail when one backup is restored twice.
+//!
+//! A cluster that is founded again without a backup has the same token key, and begins at the first
+//! slot. Its fences follow the clock too, and its sessions are named after its first fence.
 
 use super::answer::Refusal;
 use super::budget::WorkBudget;
+use super::level::{Level, Upgrade};
 use super::state::Ending;
-use super::{Form, Machine, SLOT_MAX};
+use super::{Form, Machine, Origin, SLOT_MAX};
 use crate::config::Shared;
 use crate::entry::Start;
-use crate::ids::{Fence, Slot};
+use crate::hash::{hash64, hash64_after};
+use crate::ids::{ClusterId, Fence, SessionId, Slot};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+/// The bits of a floor of fences below its seconds.
+const FRACTION_BITS: u32 = 20;
 /// No zone grants more locks than this in a second, on average over its life.
-const FENCES_A_SECOND: u128 = 1 << 20;
+const FENCES_A_SECOND: u128 = 1 << FRACTION_BITS;
 /// No cluster decides more entries than this in a second, on average over its life.
 const SLOTS_A_SECOND: u128 = 1 << 18;
 /// Every JSON reader keeps the digits of numbers below this.
@@ -58,7 +65,42 @@ impl RestoreTimes {
     }
 }
 
+impl Fence {
+    /// The floor of the fences of a cluster that is founded at this time since 1970 (rule 31): the
+    /// seconds, and below them the microseconds, which are never zero.
+    pub fn floor_at(time: Duration) -> Self {
+        Self::new(time.as_secs() << FRACTION_BITS | u64::from(time.subsec_micros() + 1))
+    }
+}
+
+impl ClusterId {
+    /// The ID of a cluster that is restored from a backup of this one: `random`, and a hash of that
+    /// with this ID. So the servers of both clusters recognize the relation from the IDs alone.
+    #[must_use]
+    pub fn successor(self, random: [u8; 8]) -> Self {
+        let link = hash64_after(hash64(&self.0), &random);
+        let id = u128::from(u64::from_be_bytes(random)) << u64::BITS | u128::from(link);
+        Self(id.to_be_bytes())
+    }
+
+    /// Whether this cluster was restored from a backup of `earlier`.
+    pub fn succeeds(self, earlier: Self) -> bool {
+        let random = self.0.first_chunk();
+        random.is_some_and(|random| earlier.successor(*random) == self)
+    }
+}
+
 impl Machine {
+    /// The ID of the session that the command at `origin` opens. Its upper half is the floor of the
+    /// fences, which no earlier cluster had, so that neither the ID nor its secret repeats. The
+    /// programs of levels 1 and 2 founded clusters at whole seconds, and those keep their short IDs.
+    pub(super) fn session_id(&self, origin: Origin) -> SessionId {
+        let floor = self.fence_floor.get();
+        let has_fraction = floor.trailing_zeros() < FRACTION_BITS;
+        let is_named = self.level >= Level::SENDER_TIME && has_fraction;
+        origin.session(if is_named { floor } else { 0 })
+    }
+
     /// The highest fence that any zone has granted.
     pub fn granted_fence(&self) -> Fence {
         let of_zones = self.zones.values().map(|zone| zone.fence);
@@ -89,7 +131,7 @@ impl Machine {
         // Ballots and servers are numbered anew.
         self.started = Start::default();
         self.command_ids.clear();
-        self.known_levels.clear();
+        self.upgrade = Upgrade::default();
         self.forget_answered_requests();
         Ok(self)
     }

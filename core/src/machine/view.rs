@@ -125,7 +125,7 @@ impl Machine {
 
     /// The number of grants and sessions that began at or before this position, and have not ended.
     pub fn older(&self, (slot, stamp): (Slot, ClusterTime)) -> usize {
-        let next = Origin::after(slot).session();
+        let next = self.session_id(Origin::after(slot));
         let sessions = self.sessions.iter();
         let sessions =
             sessions.filter(|(at, session)| session.id < next && self.is_session_alive(*at));

@@ -34,7 +34,7 @@ impl Node {
 
     /// Answers the callers that wait for entries which were applied since `before`.
     pub(super) fn tell_applied(&mut self, before: Slot) {
-        if self.machine.applied() != before {
+        if self.machine.applied() != before && self.machine.unknown_level().is_none() {
             self.hear_applied();
             self.answer_reads();
             self.tell_watchers();
@@ -104,6 +104,9 @@ impl Node {
         self.entry_times
             .record(self.machine.applied(), self.machine.stamp());
         self.machine.apply(slot, entry, &mut events);
+        if let Some(level) = self.machine.unknown_level() {
+            return self.halt(Halt::UnknownLevel { level });
+        }
         if self.replica.has_made(slot) {
             let ended = self.machine.ended().iter().copied();
             self.out

@@ -10,6 +10,7 @@ use crate::ids::{
 use crate::machine::Machine;
 use crate::machine::command::{Acquire, Client, Command, Configure, Force, Kill, Unheard, Write};
 use crate::machine::key::Key;
+use crate::machine::level::Level;
 use crate::machine::schema::schema;
 use crate::query::{
     EventQuery, Group, ItemQuery, LimitQuery, Listing, Paging, SessionQuery, TicketQuery,
@@ -73,6 +74,11 @@ pub enum Input {
     Promised {
         /// The promised ballot.
         ballot: Ballot,
+    },
+    /// The superblock with this level is durable.
+    LevelStored {
+        /// The stored level.
+        level: Level,
     },
     /// Decided entries from the write-ahead log, as requested by `Output::Load`.
     Loaded {

@@ -10,6 +10,7 @@ use crate::ids::{
 use crate::machine::answer::{Answer, Refusal};
 use crate::machine::command::{Cause, Unheard};
 use crate::machine::key::Key;
+use crate::machine::level::Level;
 use crate::machine::snapshot::Restore;
 use crate::machine::{self, Ended, Form, Machine, Used};
 use crate::query::{
@@ -63,6 +64,12 @@ pub enum Output {
         /// The voters from now on, if an epoch begins with this promise. The superblock must
         /// contain them too.
         membership: Option<Membership>,
+    },
+    /// Write the superblock with this level, sync it, then give `Input::LevelStored`. From then on,
+    /// refuse peers that do not know the level.
+    StoreLevel {
+        /// The level, which is above the stored one.
+        level: Level,
     },
     /// Read decided entries from the log, then give `Input::Loaded`.
     Load {
@@ -205,6 +212,15 @@ pub enum Halt {
     StateDiverged {
         /// The last slot that this server applied.
         slot: Slot,
+    },
+    /// The log goes on by rules that this version does not have.
+    #[error(
+        "the cluster uses level {level}, and this program knows level {} at most: install a newer version of Tenure",
+        Level::LATEST.get()
+    )]
+    UnknownLevel {
+        /// The number of the level.
+        level: u16,
     },
     /// This version cannot read a decided entry of the log.
     #[error("slot {slot} was decided, but can't be read from the log")]

@@ -73,6 +73,11 @@ impl PeerReports {
         all.filter(move |(_, heard)| now.since(heard.at) < CHECK_QUORUM)
     }
 
+    /// Whether this server hears `peer`.
+    pub(super) fn hears(&self, now: HostTime, peer: NodeId) -> bool {
+        self.recent(now).any(|(node, _)| *node == peer)
+    }
+
     /// Whether this server hears another one that takes clients, or would if it could.
     fn others_serve(&self, now: HostTime, shared: &Shared) -> bool {
         self.recent(now).any(|(node, _)| {

@@ -186,6 +186,7 @@ impl Node {
 
     fn open_snapshot(&mut self) {
         self.machine.open_snapshot();
+        self.levels.of_snapshot = self.machine.level();
         self.snapshots.making = Making::Own(Sweep {
             slot: self.machine.applied(),
             chunks: 0,
@@ -197,7 +198,7 @@ impl Node {
     /// Produces one slice of the sweep, if it is time.
     pub(super) fn sweep(&mut self) {
         let is_wanted = self.snapshots.is_missed(self.now) || !self.backups.is_empty();
-        if self.snapshots.is_idle() && is_wanted {
+        if self.snapshots.is_idle() && (is_wanted || self.needs_snapshot_of_level()) {
             self.open_snapshot();
         }
         let Making::Own(sweep) = &mut self.snapshots.making else {
@@ -380,6 +381,7 @@ impl Node {
             "a snapshot holds what its id says"
         );
         self.snapshots.floor = id.slot;
+        self.levels.of_snapshot = machine.level();
         let before = core::mem::replace(&mut self.machine, machine);
         self.begin_digests();
         self.out.push(Output::Retire(Retired::new(before)));

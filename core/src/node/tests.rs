@@ -59,6 +59,10 @@ struct Disk {
     membership: Option<Membership>,
     records: Vec<Record>,
     boot: u64,
+    /// The level in the superblock. The default is that of a new cluster.
+    level: Level,
+    /// The superblock is not written with a level.
+    loses_level: bool,
     /// The chunks of the snapshot under construction, and below those of complete ones.
     building: Vec<Bytes>,
     reading: Option<machine::snapshot::Restore>,
@@ -262,6 +266,7 @@ impl World {
             self.now,
         );
         let node_new = node_new.with_limits(self.limits);
+        let node_new = node_new.with_stored_level(self.disks[&node].level);
         self.slowness.forget(node);
         self.nodes.insert(node, node_new);
     }
@@ -316,6 +321,7 @@ impl World {
                         disk.membership = membership.or(disk.membership.take());
                         inputs.push_back(Input::Promised { ballot });
                     }
+                    Output::StoreLevel { level } => inputs.extend(disk.store_level(level)),
                     Output::Load { from, upto } => {
                         let entries = disk.load(from, upto);
                         inputs.push_back(Input::Loaded {

@@ -9,7 +9,11 @@
 //!  80 boot                     u64 | 88 promised: epoch, round, node        3 x u64
 //! 112 first segment of the log u64 | 120 slot of the snapshot that stands for what was before u64
 //! 128 config | then u16 and so many bytes: the membership of the epoch, if it is not the first
+//!     | in version 2: level u16
 //! ```
+//! A superblock has version 1 until it stores a level, so that older programs open it as long as they
+//! may. They refuse version 2.
+//!
 //! The hash that names a version covers bytes 24..4096, so it is the same in every copy.
 //!
 //! A change writes the copies one at a time, each synced before the next, and is done when all four
@@ -25,6 +29,7 @@ use super::bytes::{
 use crate::config::Membership;
 use crate::hash::hash64;
 use crate::ids::{Ballot, Boot, SegmentNo, Slot};
+use crate::machine::level::Level;
 use alloc::vec::Vec;
 use bytes::{Buf, BufMut, Bytes};
 use core::time::Duration;
@@ -38,7 +43,7 @@ pub const COPY_STRIDE: u64 = 64 << 10;
 /// The length of the whole file.
 pub const FILE_BYTES: u64 = COPY_STRIDE * 4;
 /// The space for the configuration.
-pub const CONFIG_BYTES_MAX: usize = COPY_BYTES - HEAD_BYTES - MEMBERSHIP_BYTES;
+pub const CONFIG_BYTES_MAX: usize = COPY_BYTES - HEAD_BYTES - MEMBERSHIP_BYTES - size_of::<u16>();
 /// The space for the membership, including its length.
 const MEMBERSHIP_BYTES: usize = 128;
 
@@ -49,7 +54,8 @@ const MAGIC: [u8; 8] = *b"TNRSUPER";
 /// Counters must be below this. A promise may be one above what a peer reported, which is below
 /// half of it.
 const COUNTED_BELOW: u64 = 2 * crate::ids::COUNTED_BELOW;
-const VERSION: u32 = 1;
+const VERSION: u32 = 2;
+const VERSION_WITHOUT_LEVEL: u32 = 1;
 
 /// The content of the superblock.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -75,6 +81,9 @@ pub struct Superblock {
     /// and decided (rule 29). `None` in the first epoch, whose voters are in the founding
     /// configuration.
     pub membership: Option<Membership>,
+    /// The level that a program must know to use this data directory, or to be a peer of its server.
+    /// It is [`Level::FIRST`] until a level is stored.
+    pub level: Level,
 }
 
 /// Why a superblock cannot be used. The server must not start, because it does not know what it
@@ -112,10 +121,21 @@ pub enum SuperblockError {
     #[error("the superblock's membership cannot be read")]
     Membership,
     /// A later version of Tenure wrote the superblock.
-    #[error("superblock version {found}; this server supports 1")]
+    #[error(
+        "superblock version {found}; this server supports 1 and 2: install a newer version of Tenure"
+    )]
     Version {
         /// The version that the superblock names.
         found: u32,
+    },
+    /// The cluster was upgraded to a later version of Tenure.
+    #[error(
+        "the data needs level {found}, and this program knows level {} at most: install a newer version of Tenure",
+        Level::LATEST.get()
+    )]
+    Level {
+        /// The level that the superblock names.
+        found: u16,
     },
 }
 
@@ -190,6 +210,19 @@ impl Durable {
         Pending::after(Vec::new(), next)
     }
 
+    /// Stores `level`. Programs that do not know it refuse the superblock from then on.
+    pub fn store_level(self, level: Level) -> Pending {
+        assert!(
+            level.is_stored() && level >= self.now.level,
+            "a stored level never goes back"
+        );
+        let next = Superblock {
+            level,
+            ..self.now.child()
+        };
+        Pending::after(Vec::new(), next)
+    }
+
     /// Moves the beginning of the log to `first_segment`. The snapshot of slot `snapshot` must be
     /// durable here and cover every record that goes (rule 5). The segments may be removed only
     /// when this change is done.
@@ -207,8 +240,17 @@ impl Durable {
     }
 }
 
-/// Creates the first superblock of a new data directory. Its file must hold [`FILE_BYTES`] zeros.
+/// Like [`format_at`], without a stored level.
 pub fn format(identity: LogIdentity, config: Bytes) -> Pending {
+    format_at(Level::FIRST, identity, config)
+}
+
+/// Creates the first superblock of a new data directory. Its file must hold [`FILE_BYTES`] zeros.
+pub fn format_at(level: Level, identity: LogIdentity, config: Bytes) -> Pending {
+    assert!(
+        level == Level::FIRST || level.is_stored(),
+        "a superblock has no level, or one that is stored"
+    );
     let first = Superblock {
         sequence: 1,
         parent: 0,
@@ -219,6 +261,7 @@ pub fn format(identity: LogIdentity, config: Bytes) -> Pending {
         snapshot: Slot::new(0),
         config,
         membership: None,
+        level,
     };
     Pending::after(Vec::new(), first)
 }
@@ -308,7 +351,10 @@ impl Superblock {
         to.put_u64_le(0);
         to.put_slice(&MAGIC);
         to.put_u64_le(u64_of(copy));
-        to.put_u32_le(VERSION);
+        to.put_u32_le(match self.level.is_stored() {
+            true => VERSION,
+            false => VERSION_WITHOUT_LEVEL,
+        });
         to.put_u32_le(u32_of(self.config.len()));
         to.put_u64_le(self.sequence);
         to.put_u64_le(self.parent);
@@ -327,6 +373,9 @@ impl Superblock {
         );
         to.put_u16_le(u16::try_from(membership.len()).unwrap_or(u16::MAX));
         to.put_slice(&membership);
+        if self.level.is_stored() {
+            to.put_u16_le(self.level.get());
+        }
         to.resize(COPY_BYTES, 0);
         put_check(&mut to);
         to
@@ -347,11 +396,16 @@ impl Superblock {
             return Ok(None);
         }
         let version = head.get_u32_le();
-        if version != VERSION {
+        if !(VERSION_WITHOUT_LEVEL..=VERSION).contains(&version) {
             return Err(SuperblockError::Version { found: version });
         }
         let config_bytes = usize_of(head.get_u32_le());
-        let (config, membership) = rest.split_at(config_bytes.min(rest.len()));
+        let (config, mut rest) = rest.split_at(config_bytes.min(rest.len()));
+        let membership = take_membership(&mut rest)?;
+        let level = match version {
+            VERSION => take_level(&mut rest)?,
+            _ => Level::FIRST,
+        };
         let read = Self {
             sequence: head.get_u64_le(),
             parent: head.get_u64_le(),
@@ -361,7 +415,8 @@ impl Superblock {
             first_segment: SegmentNo::new(head.get_u64_le()),
             snapshot: Slot::new(head.get_u64_le()),
             config: Bytes::copy_from_slice(config),
-            membership: decode_membership(membership)?,
+            membership,
+            level,
         };
         Ok(Some(read).filter(Self::is_countable))
     }
@@ -381,14 +436,20 @@ impl Superblock {
 }
 
 /// Decodes the voters. The checksum covers them, so an error means that another version wrote them.
-fn decode_membership(mut rest: &[u8]) -> Result<Option<Membership>, SuperblockError> {
+fn take_membership(rest: &mut &[u8]) -> Result<Option<Membership>, SuperblockError> {
     let len = rest.try_get_u16_le().map(usize::from).unwrap_or_default();
     if len == 0 {
         return Ok(None);
     }
-    let bytes = part(rest, 0, len);
+    let bytes = rest.split_off(..len).ok_or(SuperblockError::Membership)?;
     let found = Membership::parse(bytes).map_err(|_| SuperblockError::Membership)?;
     Ok(Some(found))
+}
+
+fn take_level(rest: &mut &[u8]) -> Result<Level, SuperblockError> {
+    let found = rest.try_get_u16_le().unwrap_or_default();
+    let level = Level::new(found).filter(|level| level.is_stored());
+    level.ok_or(SuperblockError::Level { found })
 }
 
 #[cfg(test)]

@@ -9,6 +9,9 @@
 //! same bytes. The head is postcard. After it follow the raw bytes of entries and commands, whose
 //! lengths the head lists. So an entry is never encoded again: it is written as it is, and decoding
 //! returns slices of the frame. The layout of the first 56 bytes is frozen.
+//!
+//! In the frame of a hello, `group` is the highest level that the sender knows. The programs of
+//! levels 1 and 2 send zero there and do not read it, whereas they refuse any addition to the head.
 
 use crate::bootstrap;
 use crate::entry::EntryError;
@@ -191,7 +194,10 @@ pub enum FrameError {
 /// Panics if it is larger than [`FRAME_BYTES_MAX`]. The code that makes a message limits its size.
 pub fn encode(header: &Header, body: &Body) -> Encoded {
     match body {
-        Body::Hello(hello) => seal(header, KIND_HELLO, hello, Vec::new()),
+        Body::Hello(hello) => {
+            let group = GroupId::new(hello.level);
+            seal(&Header { group, ..*header }, KIND_HELLO, hello, Vec::new())
+        }
         Body::Refused(refusal) => seal(header, KIND_REFUSED, refusal, Vec::new()),
         Body::Message(message) => encode_message(header, message),
         Body::Bootstrap(message) => seal(header, KIND_BOOTSTRAP, message, Vec::new()),
@@ -233,10 +239,13 @@ pub fn frame_bytes(buffer: &[u8]) -> Result<Option<usize>, FrameError> {
 /// Decodes one whole frame. Bytes after it are an error.
 pub fn parse(frame: &Bytes) -> Result<Frame, FrameError> {
     ends_at(frame_bytes(frame)?.unwrap_or(HEADER_BYTES), frame.len())?;
-    let (kind, header) = parse_header(frame)?;
+    let (kind, mut header) = parse_header(frame)?;
     let head = frame.get(HEADER_BYTES..).unwrap_or_default();
     let body = match kind {
-        KIND_HELLO => Body::Hello(whole_head(head)?),
+        KIND_HELLO => Body::Hello(Hello {
+            level: core::mem::replace(&mut header.group, GroupId::new(0)).get(),
+            ..whole_head(head)?
+        }),
         KIND_REFUSED => Body::Refused(whole_head(head)?),
         KIND_BOOTSTRAP => Body::Bootstrap(whole_head(head)?),
         KIND_MESSAGE => {

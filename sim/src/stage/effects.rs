@@ -166,6 +166,9 @@ impl Stage {
                 );
             }
             Output::Halt { .. } => self.stop(index),
+            Output::StoreLevel { .. } => {
+                unreachable!("a simulated cluster begins at the latest level")
+            }
             Output::Retire(_) | Output::Configured { .. } | Output::Event(_) => {}
         }
     }

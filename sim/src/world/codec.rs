@@ -21,6 +21,7 @@ fn hello(from: usize, to: usize, boot: Boot) -> Hello {
         boot,
         epoch: Epoch::new(1),
         mark: tenure_core::config::ConfigVersion::default(),
+        level: 0,
     }
 }
 

@@ -34,7 +34,7 @@ fn destination(output: &Output) -> Destination {
         Output::Send { to, .. } => Destination::Peer(*to),
         Output::Reply { tag, .. } => Destination::Caller(tag.conn),
         Output::Append { .. } => Destination::Log,
-        Output::Promise { .. } => Destination::Superblock,
+        Output::Promise { .. } | Output::StoreLevel { .. } => Destination::Superblock,
         Output::Load { .. } | Output::LoadChunk { .. } => Destination::Reads,
         Output::SnapshotChunk { .. }
         | Output::SnapshotAbandoned
@@ -200,6 +200,9 @@ impl World {
             | Output::SnapshotDone { .. }
             | Output::Truncate { .. }
             | Output::LoadChunk { .. } => self.do_snapshot(index, output),
+            Output::StoreLevel { .. } => {
+                unreachable!("a simulated cluster begins at the latest level")
+            }
             Output::Retire(_) => {}
             Output::Configured { config } => self.configured(index, *config),
             Output::Event(note) => self.do_note(index, &note),

@@ -61,6 +61,7 @@ impl World {
             | Output::Append { .. }
             | Output::Promise { .. }
             | Output::Load { .. }
+            | Output::StoreLevel { .. }
             | Output::Retire(_)
             | Output::Configured { .. }
             | Output::Event(_)

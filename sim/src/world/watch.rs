@@ -182,6 +182,7 @@ impl Checkers {
             | Output::SnapshotAbandoned
             | Output::SnapshotDone { .. }
             | Output::LoadChunk { .. }
+            | Output::StoreLevel { .. }
             | Output::Retire(_)
             | Output::Configured { .. }
             | Output::Event(_)

@@ -275,6 +275,7 @@ impl World {
                         entries: Vec::new(),
                     }),
                     Output::Retire(_)
+                    | Output::StoreLevel { .. }
                     | Output::SnapshotChunk { .. }
                     | Output::SnapshotAbandoned
                     | Output::SnapshotDone { .. }

@@ -2,6 +2,7 @@
 
 use super::Check;
 use super::judged::{ClusterFindings, QUORUM_ONLY, judge};
+use crate::access;
 use crate::args::{DEFAULT_ENDPOINTS, Service};
 use crate::cluster::ClusterState;
 use crate::exit::Exit;
@@ -11,6 +12,8 @@ use serde::Deserialize;
 use serde_json::Value;
 use std::net::SocketAddr;
 use std::time::Duration;
+use tenure_client::Servers;
+use tenure_core::ids::ClusterId;
 use tenure_rt::clock;
 use tenure_rt::net::resolve_all;
 
@@ -100,22 +103,64 @@ pub(super) struct ReportedApiKey {
 pub(super) async fn checks(service: &Service) -> Vec<Check> {
     let heard = reach::ask_each(&service.endpoints()).await;
     // The first answer decides which cluster is checked.
-    let Some(known) = heard.iter().find_map(|one| one.answer.as_ref().ok()) else {
+    let mut answers = heard.iter();
+    let first = answers.find_map(|one| Some((one.answer.as_ref().ok()?, one.cluster)));
+    let Some((known, cluster)) = first else {
         return heard.iter().filter_map(silent).collect();
     };
     let addresses = known.servers.iter().map(|server| server.http.clone());
     let addresses: Vec<_> = addresses.collect();
-    let found = match ask(service, &addresses).await {
+    let found = match ask(service, cluster, &addresses).await {
         Ok(found) => found,
         Err(exit) => return vec![Check::wrong("servers", "no server answers over HTTP")
             .cause(exit.message)
             .fix("run this command on a machine that reaches the HTTP ports of the servers, with --root or as a user with `read *` in all zones")],
     };
-    [
-        judge(&found),
-        endpoints(service, &heard, &found.servers).await,
-    ]
-    .concat()
+    let mut problems = other_clusters((cluster, known), &heard);
+    problems.extend(unreachable(service, &heard, known, &found.servers).await);
+    let answer = Check::good(GROUP, "the servers answer at the configured endpoints");
+    [judge(&found), answer.unless(problems)].concat()
+}
+
+/// The endpoints, and the data directory of `--root`, that belong to another cluster than `checked`.
+fn other_clusters(
+    (checked, known): (Option<ClusterId>, &Servers),
+    heard: &[EndpointAnswer],
+) -> Vec<Check> {
+    let conflict = |what: &str, cluster: Option<ClusterId>, fix: &str| {
+        let (checked, other) = checked.zip(cluster).filter(|(one, other)| one != other)?;
+        let check = Check::wrong(GROUP, format!("{what} belongs to another cluster"));
+        let (new, old) = match other.succeeds(checked) {
+            true => (other, checked),
+            false => (checked, other),
+        };
+        let ids = format!("its cluster is {other}, and the one checked here is {checked}");
+        Some(match new.succeeds(old) {
+            true => check
+                .cause(format!("{ids}; {new} was restored from a backup of {old}, and both may grant the same lock"))
+                .fix(format!("stop all servers of cluster {old}, and empty their data directories")),
+            false => check.cause(ids).fix(fix),
+        })
+    };
+    let remove = "remove it from --endpoints (TENURE_ENDPOINTS): its locks are independent of those in this cluster";
+    // Clusters that were founded from lists with the same name have the same ID.
+    let namesake = |one: &EndpointAnswer| {
+        let is_known = |http: &str| known.servers.iter().any(|server| server.http == http);
+        let mut listed = one.answer.as_ref().ok()?.servers.iter();
+        let what = format!("{} belongs to another cluster", one.endpoint);
+        let why = "it lists other members than the servers checked here";
+        let check = Check::wrong(GROUP, what).cause(why).fix(remove);
+        (!listed.any(|server| is_known(&server.http))).then_some(check)
+    };
+    let endpoints = heard.iter();
+    let endpoints = endpoints
+        .filter_map(|one| conflict(&one.endpoint, one.cluster, remove).or_else(|| namesake(one)));
+    let root = conflict(
+        "the data directory of --root",
+        access::root_cluster(),
+        "name a data directory of this cluster, or the --endpoints of the other one",
+    );
+    endpoints.chain(root).collect()
 }
 
 /// The result for an endpoint without an answer, if no other endpoint answers either.
@@ -126,9 +171,13 @@ fn silent(heard: &EndpointAnswer) -> Option<Check> {
         .fix("start it, or set --endpoints (TENURE_ENDPOINTS) to the servers' addresses for native clients"))
 }
 
-async fn ask(service: &Service, addresses: &[String]) -> Result<ClusterFindings, Exit> {
+async fn ask(
+    service: &Service,
+    cluster: Option<ClusterId>,
+    addresses: &[String],
+) -> Result<ClusterFindings, Exit> {
     let before = clock::now();
-    let servers = ClusterState::ask(addresses).await?;
+    let servers = ClusterState::ask_in(cluster, addresses).await?;
     let took = clock::now().since(before);
     // Without a majority no server answers these queries. That is worse than any problem that they
     // could show.
@@ -178,22 +227,29 @@ async fn moved(servers: &ClusterState, config: &ReportedConfig) -> Vec<(u64, Str
     moved
 }
 
-/// Checks whether the endpoints of clients belong to members.
-async fn endpoints(
+/// The endpoints without an answer, unless the check of their server has reported that.
+async fn unreachable(
     service: &Service,
     heard: &[EndpointAnswer],
+    known: &Servers,
     servers: &ClusterState,
 ) -> Vec<Check> {
-    let members = members(heard, servers).await;
+    let mut members = Vec::new();
+    for member in &known.servers {
+        members.push((member, addresses(&member.client).await));
+    }
     let is_default = service.endpoints().join(",") == DEFAULT_ENDPOINTS;
     let mut checks = Vec::new();
-    for one in heard {
+    for one in heard.iter().filter(|one| one.answer.is_err()) {
         let at = addresses(&one.endpoint).await;
-        let is_here = |own: &&(u64, Vec<SocketAddr>)| own.1.iter().any(|own| at.contains(own));
-        let member = members.iter().find(is_here).map(|(id, _)| *id);
+        // A name that does not resolve can only be compared as text.
+        let member = members.iter().find(|(member, own)| {
+            member.client == one.endpoint || own.iter().any(|own| at.contains(own))
+        });
+        let member = member.map(|(member, _)| member.node.get());
         checks.extend(endpoint(one, member, servers, is_default));
     }
-    Check::good(GROUP, "the servers answer at the configured endpoints").unless(checks)
+    checks
 }
 
 /// The problem of an endpoint, if any. `member` is the member at this endpoint.
@@ -205,11 +261,6 @@ fn endpoint(
 ) -> Option<Check> {
     let at = &one.endpoint;
     let (what, why, act) = match (&one.answer, member) {
-        (Ok(known), _) if !shares(known, servers) => (
-            format!("{at} belongs to another cluster"),
-            "it lists other members than the servers checked here",
-            "remove it from --endpoints (TENURE_ENDPOINTS): its locks are independent of those in this cluster",
-        ),
         (Err(error), Some(id)) if takes_clients(servers, id) => (
             format!("server {id} runs, but native clients can't reach it at {at}"),
             error.as_str(),
@@ -228,24 +279,6 @@ fn endpoint(
 fn takes_clients(servers: &ClusterState, id: u64) -> bool {
     let mut servers = servers.servers.iter();
     servers.any(|server| server.id == id && server.status.is_some() && server.role != QUORUM_ONLY)
-}
-
-/// Whether an endpoint leads to members of this cluster. A load balancer or a name for several
-/// servers belongs to no single member, but still does.
-fn shares(known: &tenure_client::Servers, servers: &ClusterState) -> bool {
-    let is_one = |http: &str| servers.servers.iter().any(|server| server.http == http);
-    known.servers.iter().any(|server| is_one(&server.http))
-}
-
-/// The members of this cluster, with their addresses for native clients.
-async fn members(heard: &[EndpointAnswer], servers: &ClusterState) -> Vec<(u64, Vec<SocketAddr>)> {
-    let mut known = heard.iter().filter_map(|one| one.answer.as_ref().ok());
-    let known = known.find(|known| shares(known, servers));
-    let mut members = Vec::new();
-    for member in known.iter().flat_map(|known| &known.servers) {
-        members.push((member.node.get(), addresses(&member.client).await));
-    }
-    members
 }
 
 async fn addresses(name: &str) -> Vec<SocketAddr> {

@@ -30,7 +30,7 @@ pub(super) async fn checks(file: &Path) -> Vec<Check> {
         }
     };
     let mut checks = vec![Check::good("file", format!("{name} is valid"))];
-    checks.push(token_key(&settings.token_key));
+    checks.push(token_key(&settings.token_key, &settings.data));
     reach_as(file, &settings);
     checks.extend(other_key(&settings).await);
     checks.extend(data::checks(&settings.data));
@@ -60,11 +60,10 @@ fn reach_as(file: &Path, settings: &Settings) {
     }
 }
 
-fn token_key(at: &TokenKey) -> Check {
+fn token_key(at: &TokenKey, data: &Path) -> Check {
     let group = "token key";
     let path = match at {
-        // Reading the key would create it.
-        TokenKey::Own(path) if !path.exists() => {
+        TokenKey::Own(path) if !path.exists() && !data.join("superblock").exists() => {
             let what = format!("{} is created at the first start", path.display());
             return Check::good(group, what);
         }
@@ -86,14 +85,15 @@ fn token_key(at: &TokenKey) -> Check {
             .fix("create one with `tenure token-key FILE`, and copy it to all servers");
     }
     let mode = fs::metadata(path).map_or(0, |file| file.permissions().mode() & 0o777);
-    if mode & 0o077 == 0 {
-        return Check::good(group, format!("only its owner may read {name}"));
+    // The packages and Kubernetes give the file to root, and let the server's group read it.
+    if mode & 0o037 == 0 {
+        return Check::good(group, format!("{name} is closed to other users ({mode:o})"));
     }
     let what = format!("other users than its owner may read or write {name} ({mode:o})");
     Check::wrong(group, what)
         .cause("a user who reads it can forge the tokens of all locks")
         .fix(format!(
-            "chmod 600 {name}; if another user may have read it, create a new one for all servers"
+            "chmod g-wx,o= {name}; if another user may have read it, create a new one for all servers"
         ))
 }
 

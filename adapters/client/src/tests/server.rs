@@ -210,6 +210,7 @@ impl World {
                     Output::Reply { tag, reply } => self.reply(tag, &reply),
                     Output::Send { .. } | Output::Configured { .. } | Output::Event(_) => {}
                     Output::Retire(_)
+                    | Output::StoreLevel { .. }
                     | Output::SnapshotChunk { .. }
                     | Output::SnapshotAbandoned
                     | Output::SnapshotDone { .. }

@@ -7,6 +7,8 @@ use std::time::Duration;
 use tenure_core::config::{Config, Membership};
 use tenure_core::ids::{Ballot, NodeId, Slot, TraceId};
 use tenure_core::machine::key::Key;
+use tenure_core::machine::level::Level;
+use tenure_core::node::View;
 use tenure_core::node::output::{Guessed, OperatorEvent};
 use tenure_rt::clock;
 
@@ -91,6 +93,21 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
 
     fn set_status(&self, leader: Option<NodeId>, leading: Option<Ballot>) {
         self.status.send_replace(Status { leader, leading });
+    }
+}
+
+/// Logs the level of the machine, unless it was `logged` already. It is not known before the first
+/// entry, and outdated while the log is applied again.
+pub(super) fn log_level(logged: &mut Option<Level>, view: &View<'_>) {
+    let is_current = view.applied > Slot::default() && view.applied == view.decided;
+    let level = view.machine.level();
+    if is_current && logged.replace(level) != Some(level) {
+        tracing::info!(
+            cluster_level = level.get(),
+            program_level = Level::LATEST.get(),
+            version = env!("CARGO_PKG_VERSION"),
+            "the cluster uses the rules of this level"
+        );
     }
 }
 

@@ -10,7 +10,7 @@ use tenure_core::node::input::Input;
 use tenure_rt::clock;
 
 impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
-    /// Writes a promise or begins a truncation, one at a time (rule 4). A truncation begins only
+    /// Writes a promise or a level, or begins a truncation, one at a time (rule 4). A truncation begins only
     /// when its thread is idle, so that the next promise waits for its four syncs at most.
     pub(super) fn change_superblock(&mut self) -> Result<(), HostError> {
         if self.truncating {
@@ -18,8 +18,19 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
         }
         if let Some((ballot, membership)) = self.promise.take() {
             let promised = self.log.promise(ballot, membership);
-            promised.map_err(disk("promised to"))?;
+            promised.map_err(disk("written"))?;
             self.inputs.push(Input::Promised { ballot });
+        }
+        if let Some(level) = self.level_to_store.take() {
+            self.log.store_level(level).map_err(disk("written"))?;
+            tracing::info!(
+                cluster_level = level.get(),
+                "all members are upgraded: older versions can no longer use this data directory"
+            );
+            if let Some(publisher) = &self.publisher {
+                publisher.set_stored_level(level);
+            }
+            self.inputs.push(Input::LevelStored { level });
         }
         if let Some((upto, snapshot)) = self.truncate.take_if(|_| self.snapshots.is_idle()) {
             let begun = self.log.begin_truncate(upto, snapshot);

@@ -16,6 +16,7 @@ use tenure_core::config::{Change, ConfigVersion, Member, Principal, Role, Shared
 use tenure_core::ids::{NodeId, Slot};
 use tenure_core::machine::answer::{Answer, Refusal};
 use tenure_core::machine::command::{Client, Configure};
+use tenure_core::machine::level::Level;
 use tenure_core::node::input::{Admin, Ask};
 use tenure_core::node::output::Failure;
 use tenure_core::time::ClusterTime;
@@ -31,7 +32,7 @@ requests! {
     ChangeRole { role, by }
     InviteParams { role, approve, invite_ttl, by }
     Uninvite { secret, secret_hash, by }
-    JoinParams { secret, id, peer, client, http, location }
+    JoinParams { secret, id, peer, client, http, location, level }
 }
 
 /// The default duration of an invitation.
@@ -186,7 +187,7 @@ pub(crate) async fn join(context: Context, fields: Box<JoinParams>) -> Answered 
 async fn answer_join(context: Context, fields: Box<JoinParams>) -> Answered {
     let places = [fields.peer, fields.client, fields.http, fields.location];
     let member = reachable(places)?;
-    let state = context.state();
+    let (state, level) = (context.state(), fields.level);
     let (shared, node, slot, token_key) = match (fields.secret, fields.id) {
         // The secret proves that the server may join.
         (Some(secret), None) => {
@@ -199,7 +200,7 @@ async fn answer_join(context: Context, fields: Box<JoinParams>) -> Answered {
             if cluster.as_ref().is_some_and(|secure| !is_current(secure)) {
                 return Err(Problem::invitation_over());
             }
-            let (shared, used, slot, now) = let_in(&context.itself(), hash, member).await?;
+            let (shared, used, slot, now) = let_in(&context.itself(), hash, member, level).await?;
             let admitted = check_admitted(&shared, used, now);
             let told = cluster.filter(|_| admitted.is_ok());
             // A server with the token key may read the configuration without its invitation.
@@ -219,6 +220,7 @@ async fn answer_join(context: Context, fields: Box<JoinParams>) -> Answered {
         }
         (None, Some(id)) => {
             let (shared, slot) = join_as(&context, id, &member).await?;
+            check_level(&context, level)?;
             (shared, id, slot, None)
         }
         (None, None) | (Some(_), Some(_)) => {
@@ -245,6 +247,19 @@ fn check_admitted(shared: &Shared, used: UsedInvite, now: ClusterTime) -> Result
         return Err(Problem::new(codes::NOT_READY, detail));
     }
     Ok(())
+}
+
+/// Refuses a server whose program does not know the cluster's level. The programs of levels 1 and 2
+/// name none.
+fn check_level(context: &Context, known: Option<u8>) -> Result<(), Problem> {
+    let needed = context.state().config.stored_level().get();
+    if known.map_or(Level::IN_TIME.get(), u16::from) >= needed {
+        return Ok(());
+    }
+    let detail = format!(
+        "the cluster needs level {needed}, which the joining server does not know: install a newer version of Tenure on it"
+    );
+    Err(Problem::of_field(codes::CONFIG_UNFIT, "level", detail))
 }
 
 /// The member with this number.
@@ -384,6 +399,7 @@ async fn let_in(
     context: &Context,
     hash: [u8; 32],
     mut member: Member,
+    level: Option<u8>,
 ) -> Result<(Shared, UsedInvite, Slot, ClusterTime), Problem> {
     // Below level 3 the configuration may forget this with the join.
     let mut seen_end = None;
@@ -405,6 +421,7 @@ async fn let_in(
             return Err(Problem::of_field(codes::INVITATION_USED, "secret", detail));
         }
         seen_end = Some(check_invited(&shared, &hash, now)?);
+        check_level(context, level)?;
         member.node = next_node(&shared);
         let configure = Configure {
             expect: shared.mark().change,

@@ -14,6 +14,7 @@ use serde_json::value::to_raw_value;
 use std::time::Duration;
 use tenure_core::config::{Config, Member};
 use tenure_core::ids::{NodeId, TraceId};
+use tenure_core::machine::level::Level;
 use tenure_core::node::input::Ask;
 use tenure_core::node::output::{Failure, Reply};
 use tenure_rt::clock::millis;
@@ -39,6 +40,12 @@ documents! {
         /// The address for its peers. The configuration may still have an earlier address.
         peer: String = state.peer.clone(),
         version: String = env!("CARGO_PKG_VERSION").to_owned(),
+        /// The ID of its cluster.
+        cluster?: Option<String> = Some(config.cluster().to_string()),
+        /// The level of the rules that the cluster uses. Absent until the server has applied an entry.
+        level?: Option<u64> = Some(numbers.whole("tenure_level")).filter(|level| *level > 0),
+        /// The highest level that its program knows.
+        program_level?: Option<u16> = Some(Level::LATEST.get()),
         state: String = String::from(match leader {
             Some(leader) if leader == config.me() => "leader",
             Some(_) => "follower",
@@ -156,6 +163,11 @@ async fn ask(context: Context, member: Member) -> ServerBody {
     } else {
         ask_other(&context.state().dialer, &member.http, context.trace()).await
     };
+    let own = context.config().cluster().to_string();
+    let heard = heard.and_then(|status| match &status.cluster {
+        Some(other) if *other != own => Err(format!("it belongs to another cluster, {other}")),
+        _ => Ok(status),
+    });
     ServerBody::of(member, heard)
 }
 

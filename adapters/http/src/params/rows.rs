@@ -254,6 +254,8 @@ fields! {
     secret_hash: String = PLAIN, Pattern("^[0-9a-f]{1,64}$"), "18ac3e73",
         "The first digits of an invitation's hash, from the list of members.";
     id: NodeId = By(values::member), Digits, "3", "The number of a member that was added.";
+    level: u8 = Parsed(number, "expected a small number"), Number(0, 255), "3",
+        "The highest level that the server's program knows. The default is 2.";
     heartbeat: bool = FLAG, Flag, "true", "Send an event every 15 s, also while nothing happens.";
     limits: Key = By(values::limited), TextOr(PAIRS), r#"repo="web", user="ann""#,
         "Also take permits of all limits that apply to these pairs, given like `key_values` or as text: `repo=\"web\", user=\"ann\"`.";

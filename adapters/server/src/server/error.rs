@@ -3,6 +3,7 @@
 use super::OWN_DESCRIPTORS;
 use crate::backup::BackupError;
 use crate::bootstrap_file;
+use crate::first::OtherClusterError;
 use crate::given::GivenFileError;
 use crate::join::JoinError;
 use crate::key::TokenKeyError;
@@ -52,6 +53,9 @@ pub enum StartError {
     /// The data directory belongs to another server.
     #[error("{0}")]
     WrongData(DiskError),
+    /// The data directory belongs to another cluster than the operator means.
+    #[error(transparent)]
+    OtherCluster(#[from] OtherClusterError),
     /// The server was to found a cluster, but its data directory belongs to one already.
     #[error("{0} already belongs to a cluster: start without --bootstrap")]
     NotEmpty(PathBuf),

@@ -1,13 +1,13 @@
 //! Refusals between servers, and when they stop this server.
 //!
 //! It stops only when so many voters refuse it that the others are no quorum. A single wrong voter
-//! stops no server.
+//! stops no server. It also stops when it meets a cluster that was restored from a backup of its own.
 
 use super::{MeshState, lock};
 use crate::link::LinkError;
 use std::collections::BTreeMap;
 use tenure_core::config::{Config, Membership};
-use tenure_core::ids::NodeId;
+use tenure_core::ids::{ClusterId, NodeId};
 use tenure_core::wire::peer::HelloRefusal;
 use tenure_host::HostError;
 use tenure_host::metrics::ConnectionRefusal;
@@ -95,6 +95,20 @@ impl HelloRefusalLog {
     }
 }
 
+/// The cluster of the other server, if a connection ended because it is not this one's.
+const fn other_cluster(ended: &LinkError) -> Option<ClusterId> {
+    match ended {
+        LinkError::Refused(HelloRefusal::Cluster { found: other, .. })
+        | LinkError::Unwelcome {
+            refusal: HelloRefusal::Cluster {
+                expected: other, ..
+            },
+            ..
+        } => Some(*other),
+        _ => None,
+    }
+}
+
 impl MeshState {
     /// Logs why a connection ended. A refusal is an error in a configuration and is logged once. If
     /// no quorum admits this server, it stops.
@@ -106,6 +120,11 @@ impl MeshState {
     ) {
         let name = peer.map(|peer| format!("server {peer}"));
         let name = name.as_deref().unwrap_or("an unknown server");
+        let (own, other) = (self.published.now().cluster(), other_cluster(ended));
+        if let Some(successor) = other.filter(|other| other.succeeds(own)) {
+            return self.sender.fail(HostError::Superseded(successor)).await;
+        }
+        let is_predecessor = other.is_some_and(|other| own.succeeds(other));
         match ended {
             LinkError::Refused(refusal) | LinkError::Unwelcome { refusal, .. } => {
                 let is_news =
@@ -113,6 +132,10 @@ impl MeshState {
                 let waits = matches!(refusal, HelloRefusal::NotApproved { .. });
                 match (is_news, waits) {
                     (true, true) => tracing::warn!("{name} at {address}: {ended}"),
+                    (true, false) if is_predecessor => tracing::error!(
+                        "{name} at {address} belongs to the cluster that this one was restored from, and may grant the \
+                         same locks: make sure that it has stopped, and empty its data directory"
+                    ),
                     (true, false) => tracing::error!("{name} at {address}: {ended}"),
                     (false, _) => {}
                 }

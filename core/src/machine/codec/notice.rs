@@ -19,17 +19,25 @@ pub fn encode_start(fence_floor: Fence, level: Level) -> Bytes {
     note.into()
 }
 
-/// Decodes the bytes that [`encode_start`] wrote.
+/// Decodes the bytes that [`encode_start`] wrote, if this program knows their level.
 pub fn decode_start(note: &[u8]) -> Result<(Fence, Level), CodecError> {
+    let (floor, level) = decode_start_note(note)?;
+    Ok((floor, Level::new(level).ok_or(CodecError::Header)?))
+}
+
+/// Like [`decode_start`], with the number of any level.
+pub(in crate::machine) fn decode_start_note(note: &[u8]) -> Result<(Fence, u16), CodecError> {
     let mut from = Source::new(Bytes::copy_from_slice(note), CodecError::Header);
     let floor = Fence::take(&mut from)?;
     if from.end().is_ok() {
-        return Ok((floor, Level::FIRST));
+        return Ok((floor, Level::FIRST.get()));
     }
-    let level = Level::new(LogField::take(&mut from)?).filter(|level| *level > Level::FIRST);
-    let level = level.ok_or(CodecError::Header)?;
+    let level = u16::take(&mut from)?;
     from.end()?;
-    Ok((floor, level))
+    let is_canonical = level > Level::FIRST.get();
+    is_canonical
+        .then_some((floor, level))
+        .ok_or(CodecError::Header)
 }
 
 /// No zone number begins with these bytes. The first release takes a notice for a command without a
@@ -48,7 +56,16 @@ pub fn encode_notice(notice: Notice) -> Bytes {
         }
         Notice::Rise { level } => {
             1_u8.put(&mut encoded);
-            level.get().put(&mut encoded);
+            level.put(&mut encoded);
+        }
+        Notice::Store { level } => {
+            2_u8.put(&mut encoded);
+            level.put(&mut encoded);
+        }
+        Notice::Stored { node, level } => {
+            3_u8.put(&mut encoded);
+            node.put(&mut encoded);
+            level.put(&mut encoded);
         }
     }
     encoded.into()
@@ -65,7 +82,14 @@ pub fn decode_notice(command: &[u8]) -> Option<Notice> {
             level: LogField::take(&mut from).ok()?,
         },
         1 => Notice::Rise {
-            level: Level::new(LogField::take(&mut from).ok()?)?,
+            level: LogField::take(&mut from).ok()?,
+        },
+        2 => Notice::Store {
+            level: LogField::take(&mut from).ok()?,
+        },
+        3 => Notice::Stored {
+            node: LogField::take(&mut from).ok()?,
+            level: LogField::take(&mut from).ok()?,
         },
         _ => return None,
     };

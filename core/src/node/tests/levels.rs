@@ -1,4 +1,4 @@
-//! A server refuses a request for the level of its cluster only if it knows that level.
+//! How the level of a cluster rises, and what its servers store and refuse.
 
 use super::*;
 
@@ -18,4 +18,90 @@ fn a_server_that_has_not_applied_the_log_asks_for_a_retry_and_not_for_an_upgrade
     assert!(matches!(reply, Some(Reply::Decided { .. })), "{reply:?}");
     world.start(3);
     assert_eq!(remove_limit(&mut world, 3), later, "after a restart");
+}
+
+impl Disk {
+    pub(super) fn store_level(&mut self, level: Level) -> Option<Input> {
+        (!self.loses_level).then(|| {
+            self.level = level;
+            Input::LevelStored { level }
+        })
+    }
+}
+
+/// Three servers of this version, on the data of a cluster that began with `note`.
+fn upgraded(note: &Bytes) -> World {
+    let mut world = World::new(3);
+    let by = Ballot::opening(crate::ids::Epoch::new(1)).above(NodeId::new(1));
+    let (slot, entry) = (
+        Slot::new(1),
+        Entry::leader_start(by, ClusterTime::ZERO, note),
+    );
+    for node in 1..=3 {
+        let disk = world.disks.get_mut(&node).unwrap();
+        let entry = entry.clone();
+        (disk.level, disk.promised) = (Level::FIRST, by);
+        disk.records = alloc::vec![
+            Record::Decided { slot, entry },
+            Record::DecidedHint { upto: slot }
+        ];
+        world.start(node);
+    }
+    world
+}
+
+fn upgraded_from(level: Level) -> World {
+    upgraded(&codec::encode_start(Fence::new(1 << 20), level))
+}
+
+/// The level in use and the stored one, of each running server.
+fn levels(world: &World) -> Vec<(Level, Level)> {
+    let of = |(node, live): (_, &Node)| (live.machine.level(), world.disks[node].level);
+    world.nodes.iter().map(of).collect()
+}
+
+#[test]
+fn the_level_rises_only_after_every_server_has_stored_it() {
+    for before in [Level::FIRST, Level::IN_TIME] {
+        let mut world = upgraded_from(before);
+        world.disks.get_mut(&3).unwrap().loses_level = true;
+        world.run(MS * 4000);
+        let stored = (before, Level::LATEST);
+        assert_eq!(levels(&world), [stored, stored, (before, Level::FIRST)]);
+        world.disks.get_mut(&3).unwrap().loses_level = false;
+        world.start(3);
+        world.run(MS * 4000);
+        assert_eq!(levels(&world), [(Level::LATEST, Level::LATEST); 3]);
+    }
+}
+
+#[test]
+fn no_level_is_stored_while_a_member_is_down_but_level_2_gets_a_snapshot() {
+    for (before, snapshots) in [(Level::FIRST, 0), (Level::IN_TIME, 1)] {
+        let mut world = upgraded_from(before);
+        world.nodes.remove(&3);
+        world.run(MS * 4000);
+        world.start(2);
+        world.run(MS * 2000);
+        assert_eq!(levels(&world), [(before, Level::FIRST); 2]);
+        assert_eq!(world.disks[&2].snapshots.len(), snapshots);
+    }
+}
+
+#[test]
+fn a_server_that_finds_a_level_in_its_log_stores_it() {
+    let mut world = upgraded_from(Level::LATEST);
+    world.run(MS * 100);
+    assert_eq!(levels(&world), [(Level::LATEST, Level::LATEST); 3]);
+}
+
+#[test]
+fn a_server_stops_at_a_level_that_it_does_not_know() {
+    let mut note = codec::encode_start(Fence::new(1 << 20), Level::LATEST).to_vec();
+    *note.last_mut().unwrap() += 1;
+    let mut world = upgraded(&note.into());
+    (1..=3).for_each(|node| world.step(node, Input::Tick));
+    let level = Level::LATEST.get() + 1;
+    let halts = [1, 2, 3].map(|node| (node, Halt::UnknownLevel { level }));
+    assert_eq!(world.halts, halts);
 }

@@ -295,3 +295,36 @@ fn a_counter_without_a_next_number_is_a_damaged_copy() {
         assert_eq!(opened.unwrap_err(), lost, "{superblock:?}");
     }
 }
+
+#[test]
+fn a_stored_level_makes_version_2_and_stays() {
+    let (file, durable) = promised(1);
+    let pending = durable.store_level(Level::SENDER_TIME);
+    let file = file.all(&pending);
+    let file = file.all(&pending.done().promise(ballot(2), None));
+    assert_eq!(hex(&file.copy(2)[24..28]), "02000000");
+    assert_eq!(
+        hex(&file.copy(2)[HEAD_BYTES..HEAD_BYTES + 12]),
+        "636f6e666967000003000000"
+    );
+    assert_eq!(file.open().unwrap().next.level, Level::SENDER_TIME);
+}
+
+#[test]
+fn one_copy_with_an_unknown_level_or_version_is_refused() {
+    let (file, durable) = promised(1);
+    let file = file.all(&durable.store_level(Level::LATEST));
+    let found = Level::LATEST.get() + 1;
+    let cases = [
+        (HEAD_BYTES + 8, SuperblockError::Level { found }),
+        (24, SuperblockError::Version { found: VERSION + 1 }),
+    ];
+    for (at, error) in cases {
+        let (mut file, mut copy) = (file.clone(), file.copy(0).to_vec());
+        copy[at] += 1;
+        put_check(&mut copy);
+        let bytes = copy.into();
+        file.write(&CopyWrite { offset: 0, bytes });
+        assert_eq!(file.promised(), Err(error));
+    }
+}

@@ -10,6 +10,7 @@ use crate::bootstrap::{self, BootstrapMessage, BootstrapStage};
 use crate::config::{Config, ConfigRelation, ConfigVersion};
 use crate::ids::{Boot, ClusterId, Epoch, GroupId, Incarnation, NodeId};
 use crate::limits::MEMBERS_MAX;
+use crate::machine::level::Level;
 use alloc::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
@@ -33,6 +34,10 @@ pub struct Hello {
     pub epoch: Epoch,
     /// The version of the sender's shared configuration.
     pub mark: ConfigVersion,
+    /// The highest level that the sender knows, or zero from the programs of levels 1 and 2. It is
+    /// sent in the frame's header.
+    #[serde(skip)]
+    pub level: u32,
 }
 
 /// The header of a frame with a founding message. There is no epoch and no start at that time.
@@ -60,6 +65,18 @@ impl Hello {
         }
     }
 
+    /// Checks that the sender knows the level that this server has `stored`.
+    pub fn check_level(&self, stored: Level) -> Result<(), HelloRefusal> {
+        let known = self.level.max(Level::IN_TIME.get().into());
+        if known >= u32::from(stored.get()) {
+            return Ok(());
+        }
+        Err(HelloRefusal::Version {
+            expected: u8::try_from(stored.get()).unwrap_or(u8::MAX),
+            found: u8::try_from(known).unwrap_or(u8::MAX),
+        })
+    }
+
     /// Checks that a later frame has this sender's header.
     pub fn check(&self, found: &Header) -> Result<(), FrameError> {
         let (expected, found) = (self.header(), *found);
@@ -75,12 +92,15 @@ impl Hello {
 /// Why a peer is refused. Both sides log it, because one of them has a wrong configuration.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error, Serialize, Deserialize)]
 pub enum HelloRefusal {
-    /// The two servers have different protocol versions.
-    #[error("the refused server uses protocol version {found}, and the other one {expected}")]
+    /// The peer does not know the level that the refusing server has stored, or has another version
+    /// of the frames. The programs of all levels understand this refusal.
+    #[error(
+        "the refused server knows level {found} at most, and the other one needs level {expected}: upgrade the refused server"
+    )]
     Version {
-        /// The refusing server's version.
+        /// What the refusing server needs.
         expected: u8,
-        /// The peer's version.
+        /// What the peer has.
         found: u8,
     },
     /// The peer belongs to another cluster, so an address or a cluster name is wrong.
@@ -108,7 +128,7 @@ pub enum HelloRefusal {
     /// Two data directories have the same server number. Either two servers run with it, or one
     /// lost its data.
     #[error(
-        "server {node} is known with data directory {expected:?}, but this one has {found:?}: either two servers run \
+        "server {node} is known with data directory {expected}, but this one has {found}: either two servers run \
          with its id, or it lost its data, and has to be replaced (`tenure member replace {node}`)"
     )]
     Incarnation {
@@ -120,7 +140,7 @@ pub enum HelloRefusal {
         found: Incarnation,
     },
     /// A later start of the same data directory is already known.
-    #[error("start {found:?} of server {node} is outdated: start {expected:?} is known")]
+    #[error("start {found} of server {node} is outdated: start {expected} is known")]
     OldBoot {
         /// The peer's number.
         node: NodeId,
@@ -170,6 +190,8 @@ pub struct PeerHandshake {
     config: Config,
     incarnation: Incarnation,
     boot: Boot,
+    /// The level that this server has stored.
+    level: Level,
     known: BTreeMap<NodeId, (Incarnation, Boot)>,
 }
 
@@ -180,6 +202,7 @@ impl PeerHandshake {
             config,
             incarnation,
             boot,
+            level: Level::FIRST,
             known: BTreeMap::new(),
         }
     }
@@ -189,6 +212,11 @@ impl PeerHandshake {
         let stays = |node: &NodeId| config.may_be_peer(*node);
         self.known.retain(|node, _| stays(node));
         self.config = config;
+    }
+
+    /// Refuses peers that do not know `level` from now on.
+    pub const fn require_level(&mut self, level: Level) {
+        self.level = level;
     }
 
     /// Sets a member's data directory, as remembered from an earlier start of this server.
@@ -220,6 +248,7 @@ impl PeerHandshake {
             boot: self.boot,
             epoch: self.config.epoch(),
             mark: self.config.shared().mark(),
+            level: Level::LATEST.get().into(),
         }
     }
 
@@ -243,6 +272,7 @@ impl PeerHandshake {
             boot: Boot::new(0),
             epoch: Epoch::new(0),
             mark: self.config.shared().beginning(),
+            level: 0,
         };
         self.check_membership(&hello)?;
         let (node, found) = (message.node, message.incarnation);
@@ -269,6 +299,7 @@ impl PeerHandshake {
     /// refusing it.
     pub fn admit(&mut self, hello: &Hello) -> Result<(), HelloRefusal> {
         self.check_membership(hello)?;
+        hello.check_level(self.level)?;
         let node = hello.node;
         if let Some((incarnation, boot)) = self.known.get(&node) {
             if *incarnation != hello.incarnation {

@@ -46,6 +46,10 @@ fn silent((server, error): (&ReportedServer, &str)) -> Check {
     } else if error_has(&["lookup", "not known", "resolve"]) {
         let fix = format!("correct the name in DNS, or the address: {set_http}");
         down("the host name can't be resolved").fix(fix)
+    } else if error_has(&["another cluster"]) {
+        down("a server of another cluster listens there").fix(format!(
+            "if that cluster was restored from this one, stop this one. Otherwise correct the address: {set_http}"
+        ))
     } else if error_has(&["no HTTP"]) {
         down("another program listens there").fix(format!("correct the address: {set_http}"))
     } else {
@@ -54,13 +58,27 @@ fn silent((server, error): (&ReportedServer, &str)) -> Check {
 }
 
 fn versions(servers: &ClusterState) -> Option<Check> {
-    let said = alike(servers, |status| status.version.clone());
-    Some(match said.len() {
-        0 => return None,
-        1 => Check::good(GROUP, format!("one version: {}", said.keys().next()?)),
-        _ => Check::warning(GROUP, "the servers run different versions")
-            .cause(values_by_server(&said, Clone::clone))
-            .fix("finish the upgrade, one server after the other"),
+    let said = alike(servers, |status| match status.program_level {
+        Some(level) => format!("{} (level {level})", status.version),
+        None => status.version.clone(),
+    });
+    let used = servers.most(|status| status.level.unwrap_or_default());
+    let known = servers.most(|status| status.program_level.unwrap_or_default());
+    let in_use = match used {
+        0 => String::new(),
+        level => format!("; the cluster uses level {level}"),
+    };
+    let version = said.keys().next()?;
+    Some(if said.len() > 1 {
+        Check::warning(GROUP, "the servers run different versions")
+            .cause(values_by_server(&said, Clone::clone) + &in_use)
+            .fix("finish the upgrade, one server after the other")
+    } else if (1..known).contains(&used) {
+        Check::warning(GROUP, format!("the cluster still uses level {used}"))
+            .cause(format!("the servers that answer run {version}, but the level rises only when all members do"))
+            .fix("start and upgrade the other members, or remove them; if there are none, run this again in a few seconds")
+    } else {
+        Check::good(GROUP, format!("one version: {version}{in_use}"))
     })
 }
 

@@ -10,7 +10,7 @@ fn well() -> Value {
         json!({
             "id": id, "http": format!("h{id}:7600"), "location": "", "role": "voter",
             "status": {
-                "id": id, "peer": format!("h{id}:7602"), "version": "0.1.0", "state": "follower", "leader": 1,
+                "id": id, "peer": format!("h{id}:7602"), "version": "0.1.0", "program_level": 3, "state": "follower", "leader": 1,
                 "uptime_ms": 7_200_000, "clock_ms": 1_000_000_000 + id, "change": 7, "hash": "abcd", "epoch": 1,
                 "decided": 500, "applied": 500, "elections_won": 1, "locks": 3, "sync_ms": 0.5,
                 "recent_sync_ms": 1.5, "token_key": "k3y", "connections_max": 24_000,
@@ -98,7 +98,10 @@ fn faults() -> Vec<Fault> {
         ("/servers/1", down("the answer is no HTTP with JSON in it"), Wrong, "server 2 does not answer", "another program", "member set 2 http="),
         ("/servers/1", down("503 it waits for server 3"), Wrong, "server 2 does not answer", "it waits for server 3", "log"),
         ("/servers/2/status/id", json!(1), Wrong, "server 1 answers at the address of server 3", "h3:7600", "member set 3 http="),
-        ("/servers/2/status/version", json!("0.2.0"), Warning, "the servers run different versions", "0.2.0: server 3", "finish the upgrade"),
+        ("/servers/2/status/version", json!("0.2.0"), Warning, "the servers run different versions", "0.2.0 (level 3): server 3", "finish the upgrade"),
+        ("/servers/2/status/program_level", json!(null), Warning, "the servers run different versions", "0.1.0: server 3", "finish the upgrade"),
+        ("/servers/2/status/level", json!(2), Warning, "the cluster still uses level 2", "all members", "upgrade the other members"),
+        ("/servers/1", down("it belongs to another cluster, ab"), Wrong, "server 2 does not answer", "another cluster", "restored"),
         ("/servers/2/status/token_key", json!("0ther"), Wrong, "server 3 has another token key", "refuses the tokens", "copy the token_key"),
         ("/config/members/1/drains", json!(true), Warning, "server 2 is draining", "operator", "member undrain 2"),
         ("/config/members/2", asks, Warning, "server 3 waits for an operator's approval", "invitation", "member approve 3"),

@@ -26,10 +26,18 @@ pub(super) fn checks(data: &Path) -> Vec<Check> {
             .fix("if this server is already running, check it with `tenure doctor` without --config; else set another `data`")];
     }
     let mut checks = vec![writing(&name, there)];
-    checks.extend(foreign(data));
+    checks.extend(foreign(data).or_else(|| damaged(data)));
     checks.extend(fleeting(&name, there));
     checks.extend(room(&name, there));
     checks
+}
+
+/// The result for data with which the server would not start.
+fn damaged(data: &Path) -> Option<Check> {
+    let error = tenure_server::check_data(data).err()?;
+    let what = format!("a server can't start with {}", data.display());
+    let fix = "see docs/DEPLOYING.md, \"The data directory\", for the way back";
+    Some(Check::wrong("data", what).cause(error.to_string()).fix(fix))
 }
 
 /// Whether a running server uses the directory.

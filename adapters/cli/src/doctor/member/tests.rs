@@ -1,9 +1,10 @@
 use super::{checks, files, way_out};
 use crate::doctor::Severity;
 use bytes::BytesMut;
-use std::fs::{self, File};
+use std::fs::{self, File, Permissions};
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use tempfile::TempDir;
 use tenure_rt::net::Listener;
@@ -55,6 +56,10 @@ fn the_files_of_a_joining_server_are_checked_before_its_start() {
         assert_eq!(wrong(folder).await, [other]);
 
         let key = folder.join("key");
+        for (mode, problems) in [(0o644, 2), (0o660, 2), (0o440, 1), (0o640, 1)] {
+            fs::set_permissions(&key, Permissions::from_mode(mode)).expect("it exists");
+            assert_eq!(wrong(folder).await.len(), problems, "{mode:o}");
+        }
         fs::write(&key, "0".repeat(64)).expect("there is room");
         let weak = format!("{} does not contain a random key", key.display());
         assert!(wrong(folder).await.contains(&weak));
@@ -68,6 +73,10 @@ fn the_files_of_a_joining_server_are_checked_before_its_start() {
         // Another test may be starting a process, which has the file open for a moment too.
         lock.unlock().expect("it is locked");
         assert!(!wrong(folder).await.contains(&taken));
+
+        fs::write(data.join("superblock"), "").expect("there is room");
+        let damaged = format!("a server can't start with {}", data.display());
+        assert!(wrong(folder).await.contains(&damaged));
     });
     looked.expect("there is a runtime");
 }

@@ -4,6 +4,7 @@ use super::super::*;
 use crate::bootstrap::{Bootstrap, BootstrapMessage, BootstrapStage, Founders};
 use crate::config::{Change, Config, ConfigVersion, Member, Role};
 use crate::ids::{ChangeId, Slot};
+use crate::machine::level::Level;
 use crate::time::ClusterTime;
 use alloc::vec;
 
@@ -86,7 +87,7 @@ pub(super) fn samples() -> Vec<(&'static str, Body)> {
         ("refused_stands", HelloRefusal::Stands { node }),
     ];
     let refusals = refusals.map(|(name, refusal)| (name, Body::Refused(refusal)));
-    let mut samples = vec![("hello", Body::Hello(hello()))];
+    let mut samples = vec![("hello", Body::Hello(changed(|hello| hello.level = 0)))];
     samples.extend(refusals);
     samples.extend(founding_samples());
     samples
@@ -186,6 +187,32 @@ fn a_member_comes_in_and_comes_in_again() {
         ..hello()
     };
     assert_eq!(door.admit(&restarted), Ok(()));
+}
+
+#[test]
+fn the_level_of_a_hello_stands_in_the_header_and_changes_nothing_else() {
+    let frame = |level| super::bytes_of(&Body::Hello(Hello { level, ..hello() }));
+    let (without, with) = (frame(0), frame(3));
+    assert_eq!(with[12..16], [3, 0, 0, 0]);
+    assert_eq!(
+        (&with[8..12], &with[16..]),
+        (&without[8..12], &without[16..])
+    );
+    let Frame { header, body } = parse(&with).unwrap();
+    assert_eq!(header, parse(&without).unwrap().header);
+    assert!(matches!(body, Body::Hello(Hello { level: 3, .. })));
+}
+
+#[test]
+fn a_server_that_has_stored_a_level_refuses_peers_that_do_not_know_it() {
+    let (mut door, older) = (handshake(1), changed(|hello| hello.level = 0));
+    assert_eq!(door.admit(&older), Ok(()));
+    door.require_level(Level::SENDER_TIME);
+    let (expected, found) = (3, 2);
+    let refusal = HelloRefusal::Version { expected, found };
+    assert_eq!(door.admit(&older), Err(refusal));
+    assert_eq!(door.admit(&hello()), Ok(()));
+    assert_eq!(door.admit(&changed(|hello| hello.level += 1)), Ok(()));
 }
 
 fn changed(change: impl Fn(&mut Hello)) -> Hello {
