@@ -127,13 +127,10 @@ impl Steps for Script {
             Input::Gone { tag, .. } => self.events.add(format!("gone {}", tag.request)),
             Input::Closed { .. } => self.events.add("closed"),
             Input::Promised { .. } => self.events.add("promised"),
-            Input::Link { .. } => {
-                let ballot = Ballot::ZERO;
-                out.push(Output::Promise {
-                    ballot,
-                    membership: None,
-                });
-            }
+            Input::Link { .. } => out.push(Output::Promise {
+                ballot: Ballot::ZERO,
+                membership: None,
+            }),
             Input::Flush => self.events.add("flush"),
             Input::Space { space } => self.events.add(format!("space {space:?}")),
             Input::Peer { .. } => self.events.add("heard"),

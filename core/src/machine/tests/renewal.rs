@@ -74,7 +74,7 @@ fn a_lease_from_before_the_rise_of_the_level_cannot_be_named_by_its_grant() {
         world.renew_after(fence, Some(60_000), None),
         (None, None, 60_000)
     );
-    let level = Level::SENDER_TIME;
+    let level = Level::SENDER_TIME.get();
     world.entry(
         EntryKind::Batch,
         &[codec::encode_notice(Notice::Rise { level })],
