@@ -16,17 +16,14 @@ fn measure(seconds: &str, mode: &[&str]) -> Value {
     serde_json::from_str(&text).unwrap_or_else(|error| panic!("{mode:?}: {error}: {text}"))
 }
 
+/// No cycle fits into no time, and on a busy machine none may fit into any. This is one test, since
+/// two benches that start at once may choose the same ports.
 #[test]
-fn the_cost_of_tls_is_measured() {
+fn each_mode_gives_figures_however_short_its_time() {
     let measured = measure("0.1", &["--tls"]);
     for name in ["cpu_ns_a_cycle", "cpu_ns_a_cycle_tls", "cpu_ns_a_handshake"] {
         assert!(measured[name].as_u64() > Some(0), "{name}: {measured}");
     }
-}
-
-/// On a busy machine any time may be too short.
-#[test]
-fn a_time_that_is_too_short_for_a_cycle_still_gives_figures() {
     for mode in ["--native", "--http", "--contend"] {
         let measured = measure("0", &[mode]);
         assert!(measured["cycles"].as_u64() > Some(0), "{mode}: {measured}");

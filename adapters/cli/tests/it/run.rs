@@ -1,11 +1,10 @@
 //! Starts the program and reads its output.
 
 use std::io::{BufRead as _, BufReader, Read as _};
-use std::net::TcpListener;
 use std::process::{Child, Command, Output, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
+pub(crate) use tenure_tests::loopback::free_ports;
 
 /// Longer than any step takes, even on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -31,22 +30,6 @@ pub(crate) fn assert_fails(output: &Output, code: i32, parts: &[&str]) {
     for part in parts {
         assert!(error.contains(part), "no {part:?} in {error}");
     }
-}
-
-/// A port that was free a moment ago, like the 30 ports above it.
-pub(crate) fn free_ports() -> u16 {
-    // Tests of one process take different ports, and so do most processes.
-    static TAKEN: AtomicU16 = AtomicU16::new(0);
-    let offset = u16::try_from(std::process::id() % 1000).expect("it is below 1000");
-    let step = || TAKEN.fetch_add(1, Ordering::Relaxed);
-    let mut bases = (0..1000).map(|_| 20_000 + (offset + 7 * step()) % 1000 * 35);
-    let is_free = |base: &u16| {
-        let ports = (0..30).map(|above| base + above);
-        ports
-            .clone()
-            .all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok())
-    };
-    bases.find(is_free).expect("some ports are free")
 }
 
 /// A process that is killed at the end of its test.
