@@ -3,10 +3,9 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 # The caller's settings must not choose other seeds or builds.
-unset RUSTFLAGS TENURE_SEED TENURE_SEEDS TENURE_RELEASES ONLY "${!PROPTEST_@}"
+unset RUSTFLAGS RUST_TEST_THREADS TENURE_SEED TENURE_SEEDS TENURE_RELEASES ONLY "${!PROPTEST_@}"
 CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-${HOME:-/tmp}/.cache/tenure/ci-target}")
-RUST_TEST_THREADS=$(nproc) # each long test runs a whole cluster
-export CARGO_TARGET_DIR RUST_TEST_THREADS
+export CARGO_TARGET_DIR
 export CARGO_TERM_COLOR=never
 export CARGO_INCREMENTAL=0 # everything is built once
 export PATH="$PATH:/usr/sbin:$CARGO_TARGET_DIR/tools/bin"
@@ -96,7 +95,10 @@ finish() {
 
 # The README's command with the long tests, always built alike. That builds the program and the simulator, too.
 # `timeout` is for a test that hangs.
-cargo_test() { timeout --foreground 3600 cargo test --workspace --all-features --profile ci --locked "$@"; }
+cargo_test() {
+  timeout --foreground 3600 cargo test --workspace --all-features --profile ci --locked \
+    --config "target.'cfg(unix)'.runner = ['$PWD/.ci/test-runner']" "$@"
+}
 
 build() { cargo_test -q --no-run; }
 
