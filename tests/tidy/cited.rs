@@ -19,7 +19,7 @@ fn cited(comment: &str) -> Vec<u16> {
 #[test]
 fn the_numbers_are_found() {
     assert_eq!(cited("// (rules 12, 13 and 14, schedule F7)"), [12, 13, 14]);
-    assert_eq!(cited("/// A rule of thumb."), []);
+    assert_eq!(cited("/// A rule of thumb."), Vec::<u16>::new());
 }
 
 #[test]

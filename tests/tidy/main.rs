@@ -9,6 +9,7 @@ mod rooms;
 mod selects;
 mod shared_lints;
 mod sizes;
+mod skips;
 mod source;
 mod unsafety;
 mod words;
