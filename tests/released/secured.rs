@@ -1,4 +1,4 @@
-//! A cluster without TLS becomes a secure one while it serves, as described in `docs/SECURITY.md`,
+//! A cluster without TLS becomes a secure one while it serves, as described in `docs/DEPLOYING.md`,
 //! and keeps all its data.
 
 use crate::same::assert_says;

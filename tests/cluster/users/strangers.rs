@@ -114,7 +114,7 @@ fn nginx(server: &Server, keeps_line: impl Fn(&str) -> bool) -> (Process, Socket
 }
 
 #[test]
-fn behind_nginx_each_of_the_two_defences_keeps_strangers_out() {
+fn behind_nginx_each_of_the_two_defences_refuses_a_client_without_a_key() {
     if !can_run_program("nginx") {
         return;
     }
