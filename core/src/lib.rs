@@ -53,6 +53,7 @@ pub mod config;
 pub mod entry;
 pub mod hash;
 pub mod ids;
+mod level;
 pub mod limits;
 pub mod machine;
 pub mod node;

@@ -10,6 +10,7 @@ const ROOMS: &[&str] = &[
     "ids",
     "time",
     "limits",
+    "level",
     "rng",
     "hash",
     "pairs",

@@ -17,50 +17,9 @@
 use super::Machine;
 use super::codec;
 use crate::ids::{Boot, Fence, NodeId, Slot};
+pub use crate::level::Level;
 use alloc::collections::BTreeMap;
 use bytes::Bytes;
-
-/// A version of the rules by which the log is applied. A higher level includes those below.
-#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub struct Level(u16);
-
-impl Level {
-    /// The rules of the first release.
-    pub const FIRST: Self = Self(1);
-    /// Requests take effect in time or never, waiting claims know the servers of their clients, work
-    /// on one lock is bounded, and there are users with rights, limits and work queues.
-    pub const IN_TIME: Self = Self(2);
-    /// Time counts from the sender: a request can carry its client's deadline, and only a renewal
-    /// that names its predecessor shortens a lease.
-    pub const SENDER_TIME: Self = Self(3);
-    /// The newest level that this program knows. A new cluster begins with it.
-    pub const LATEST: Self = Self::SENDER_TIME;
-
-    /// The level with this number, if this program knows it.
-    pub const fn new(number: u16) -> Option<Self> {
-        if number >= Self::FIRST.0 && number <= Self::LATEST.0 {
-            Some(Self(number))
-        } else {
-            None
-        }
-    }
-
-    /// Whether servers store this level before it begins.
-    pub const fn is_stored(self) -> bool {
-        self.0 >= Self::SENDER_TIME.0
-    }
-
-    /// The number of the level.
-    pub const fn get(self) -> u16 {
-        self.0
-    }
-}
-
-impl Default for Level {
-    fn default() -> Self {
-        Self::LATEST
-    }
-}
 
 /// A note in the log about levels. It has no answer, and is repeated until the machine shows its
 /// effect.
@@ -138,7 +97,7 @@ impl Machine {
 
     /// Whether `node` has reported that it has stored `level`.
     pub(crate) fn has_stored_level(&self, node: NodeId, level: Level) -> bool {
-        self.upgrade.stored.get(&node) >= Some(&level.0)
+        self.upgrade.stored.get(&node) >= Some(&level.get())
     }
 
     /// The leader's next step towards a higher level, if any. Only reports of starts that are
@@ -152,8 +111,8 @@ impl Machine {
             let (boot, level) = self.upgrade.known.get(&member.node)?;
             is_running(member.node, *boot).then_some(*level)
         });
-        let next = Level(known.min()??.min(Level::LATEST.0));
-        let level = next.0;
+        let next = Level::new(known.min()??.min(Level::LATEST.get()))?;
+        let level = next.get();
         if next <= self.level {
             None
         } else if !next.is_stored() || members.all(|it| self.has_stored_level(it.node, next)) {
@@ -183,7 +142,7 @@ impl Machine {
     fn raise_level(&mut self, number: u16) {
         match Level::new(number) {
             Some(level) => self.level = self.level.max(level),
-            None if number > Level::LATEST.0 => self.upgrade.unknown = Some(number),
+            None if number > Level::LATEST.get() => self.upgrade.unknown = Some(number),
             None => {}
         }
     }
@@ -195,7 +154,7 @@ impl Machine {
                 (self.fence_floor, self.level) = (floor, Level::FIRST);
                 self.raise_level(level);
             }
-            Ok((_, level)) if level <= self.level.0 => {}
+            Ok((_, level)) if level <= self.level.get() => {}
             // The program of the present level cannot read a note with a higher one, and counts it.
             Ok(_) | Err(_) => self.unreadable += 1,
         }

@@ -29,7 +29,7 @@ use super::bytes::{
 use crate::config::Membership;
 use crate::hash::hash64;
 use crate::ids::{Ballot, Boot, SegmentNo, Slot};
-use crate::machine::level::Level;
+use crate::level::Level;
 use alloc::vec::Vec;
 use bytes::{Buf, BufMut, Bytes};
 use core::time::Duration;

@@ -111,7 +111,7 @@ pub(super) async fn check_invitation(
     }
 }
 
-/// The answer that forbids the start, if any. An address that has gone to a stranger does no harm
+/// The answer that forbids the start, if any. An address that has gone to a foreign does no harm
 /// while another one leads to the `own` cluster.
 fn conflict(own: ClusterId, mut answers: Vec<(String, Found)>) -> Option<(String, Found)> {
     answers.sort_by_key(|(_, found)| match *found {
@@ -154,16 +154,16 @@ mod tests {
     use tenure_core::ids::ClusterId;
 
     #[test]
-    fn only_the_own_cluster_outweighs_a_stranger_and_nothing_a_successor() {
+    fn only_the_own_cluster_outweighs_a_foreign_one_and_nothing_a_successor() {
         let id = ClusterId([1; 16]);
-        let [own, stranger, successor] =
+        let [own, foreign, successor] =
             [id, ClusterId([2; 16]), id.successor([3; 8])].map(Found::Cluster);
         let cases = [
             (vec![], None),
-            (vec![stranger, Found::OtherKey, own], None),
-            (vec![stranger], Some(stranger)),
+            (vec![foreign, Found::OtherKey, own], None),
+            (vec![foreign], Some(foreign)),
             (vec![Found::OtherKey], Some(Found::OtherKey)),
-            (vec![own, stranger, successor], Some(successor)),
+            (vec![own, foreign, successor], Some(successor)),
         ];
         for (answers, expected) in cases {
             let named = answers.iter().map(|found| (String::new(), *found));
