@@ -228,7 +228,7 @@ fn rotation(shell: &mut Shell) -> Vec<String> {
 fn backup(shell: &mut Shell) -> Vec<String> {
     shell.serve("tenure serve --bootstrap --listen 10.0.0.1:7600 --data data");
     let key = shell.run("tenure user add ci --allow 'lock deploy/*' --root data", "");
-    let saved = shell.follow("snapshot status tenure.backup");
+    let saved = shell.follow("one$ tenure snapshot status tenure.backup");
     shell.servers.clear();
     let recovered = shell.follow("snapshot save survivor.backup");
     shell.set("saved/token.key", "data/token.key");

@@ -14,7 +14,7 @@ const TICK: Duration = Duration::from_millis(250);
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 /// For how many ticks after a pause the thread may still read what was queued. These are counted
 /// instead of timed, because a tick waits behind all connections that have data.
-const DRAIN_TICKS: u32 = 4;
+const DRAIN_TICKS: usize = 4;
 
 /// The clock for the requests that one thread reads from its connections.
 #[derive(Clone)]
@@ -48,43 +48,34 @@ async fn keep_ticking(ticks: Weak<Mutex<Ticks>>) {
 
 struct Ticks {
     last: HostTime,
-    /// The last tick before the latest pause.
-    paused_at: HostTime,
-    /// The ticks until all that was queued in that pause has been read.
-    draining: u32,
+    /// The times between the latest ticks.
+    gaps: [Duration; DRAIN_TICKS],
 }
 
 impl Ticks {
     const fn new(now: HostTime) -> Self {
         Self {
             last: now,
-            paused_at: now,
-            draining: 0,
+            gaps: [Duration::ZERO; DRAIN_TICKS],
         }
-    }
-
-    fn was_paused(&self, now: HostTime) -> bool {
-        now.since(self.last) > PAUSE_MIN
     }
 
     fn tick(&mut self, now: HostTime) {
-        if self.was_paused(now) {
-            self.paused_at = self.earliest_arrival(now);
-            self.draining = DRAIN_TICKS;
-        } else {
-            self.draining = self.draining.saturating_sub(1);
-        }
+        self.gaps.rotate_right(1);
+        self.gaps[0] = now.since(self.last);
         self.last = now;
     }
 
+    /// Only the longest gap counts. The ticks of an overloaded thread are late, too, but it reads its
+    /// connections between them: a sum would make it refuse requests that are new.
     fn earliest_arrival(&self, now: HostTime) -> HostTime {
-        if self.draining > 0 {
-            self.paused_at
-        } else if self.was_paused(now) {
-            self.last // a connection's task runs before the tick
-        } else {
-            now
+        // After a pause, a connection's task may run before the tick.
+        let open_gap = now.since(self.last);
+        let longest = self.gaps.into_iter().fold(open_gap, Duration::max);
+        if longest <= PAUSE_MIN {
+            return now;
         }
+        HostTime::ZERO.plus(now.since(HostTime::ZERO).saturating_sub(longest))
     }
 }
 
