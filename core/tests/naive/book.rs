@@ -29,6 +29,13 @@ const CHANGES: u8 = 5;
 /// How many tickets are read after each entry.
 const TICKETS_ASKED: usize = 24;
 
+/// What a renewal can name of a lease.
+pub(crate) struct Lease {
+    pub(crate) place: (ZoneId, Fence),
+    pub(crate) ends: u64,
+    pub(crate) renewals: u32,
+}
+
 pub(crate) struct Book {
     pub(crate) known: Known,
     level: Level,
@@ -36,8 +43,7 @@ pub(crate) struct Book {
     /// The living grants are the last ones.
     grants: Vec<Grant>,
     living: usize,
-    /// When the leases end, as the servers know it.
-    leases: Vec<(ZoneId, Fence, u64)>,
+    leases: Vec<Lease>,
     /// The requests for waiting claims.
     requests: Vec<(TicketId, CommandId)>,
     /// The waiting claims of clients that can ask again, and the answers with their grants.
@@ -94,7 +100,7 @@ impl Book {
     }
 
     /// Sorts the living grants and sessions to the end, where they are drawn first.
-    pub(crate) fn look(&mut self, at: &Observation, leases: Vec<(ZoneId, Fence, u64)>) {
+    pub(crate) fn look(&mut self, at: &Observation, leases: Vec<Lease>) {
         self.leases = leases;
         let holds = |zone: ZoneId, fence: Fence| {
             let here = at.locks.iter().filter(|(of, _)| *of == zone);

@@ -103,7 +103,7 @@ pub(crate) enum Ask {
         sender: Sender,
         grant: u8,
         ttl: Option<u8>,
-        /// Whether the server knows the end of the lease.
+        /// Whether it names the present state of the lease.
         knows: u8,
     },
     /// Converts some locks of a grant: each key by its index, and a mode as in a claim.
@@ -234,7 +234,7 @@ pub(crate) const SHARES: u8 = 16;
 
 /// The level of the rules, mostly that of new clusters.
 pub(crate) fn level() -> impl Strategy<Value = Level> {
-    prop_oneof![1 => Just(Level::FIRST), 2 => Just(Level::IN_TIME)]
+    prop_oneof![1 => Just(Level::FIRST), 1 => Just(Level::IN_TIME), 2 => Just(Level::SENDER_TIME)]
 }
 
 /// A history, which begins with a crowd.

@@ -18,6 +18,7 @@ mod turns;
 mod views;
 mod written;
 
+use crate::book::Lease;
 use crate::input::{Input, Kind};
 use crate::observe::Observation;
 use callers::Callers;
@@ -118,6 +119,8 @@ struct Held {
     ends: Option<u64>,
     /// The last reported end of a lease.
     leased_until: Option<u64>,
+    /// How often the lease was renewed under this fence.
+    renewals: u32,
     /// Set if an operator revoked it.
     wanted: Option<Wanted>,
     entered: u32,
@@ -187,11 +190,16 @@ impl Ledger {
         }
     }
 
-    /// The end of each lease.
-    pub(crate) fn leases(&self) -> Vec<(ZoneId, Fence, u64)> {
-        let leases = self.held.iter();
-        let leases = leases.filter_map(|held| Some((held.zone, held.fence, held.leased_until?)));
-        leases.collect()
+    /// The leases, as their holders know them.
+    pub(crate) fn leases(&self) -> Vec<Lease> {
+        let lease = |held: &Held| {
+            Some(Lease {
+                place: (held.zone, held.fence),
+                ends: held.leased_until?,
+                renewals: held.renewals,
+            })
+        };
+        self.held.iter().filter_map(lease).collect()
     }
 
     /// Records an entry, and checks all promises.

@@ -13,6 +13,7 @@
 //! | `draw` | random steps that can be shrunk |
 //! | `book` | what clients know, and the commands that steps mean for them |
 //! | `run` | runs both and compares them |
+//! | `seeds` | which histories are drawn |
 //! | `words` | the names of all events |
 //! | `work` | the same for limits and work queues, with a model and steps of its own |
 
@@ -23,5 +24,6 @@ mod invariants;
 mod model;
 mod observe;
 mod run;
+mod seeds;
 mod words;
 mod work;

@@ -144,6 +144,8 @@ struct Grant {
     /// The last reported end of a lease. A revocation or the grace after a change of leader does
     /// not change it.
     leased_until: Option<Nanos>,
+    /// How often the lease was renewed under this fence.
+    renewals: u32,
     /// Set if an operator revoked it: the end that no renewal moves, as reported to the holder.
     revoked: Option<Nanos>,
     /// Zero if it is not re-entrant.

@@ -6,11 +6,13 @@ use crate::input::{Input, Kind};
 use crate::invariants::{self, Broken, Ledger};
 use crate::model::Model;
 use crate::observe::{Observation, reads_agree};
+use crate::seeds::{config, fixed_runner};
 use crate::words::{self, WORDS};
+use core::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use core::time::Duration;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
-use proptest::test_runner::{Config, RngAlgorithm, TestCaseError, TestRng, TestRunner};
+use proptest::test_runner::TestCaseError;
 use std::collections::BTreeMap;
 use tenure_core::config::{Member, Shared};
 use tenure_core::ids::{ClusterId, NodeId, Seed, Slot, ZoneId};
@@ -313,26 +315,36 @@ pub(crate) fn after_entries(
 /// How many entries are shown before a broken promise.
 const TOLD: usize = 60;
 
-fn run(level: Level, limits: Limits, with_model: bool, steps: &[Step]) -> Result<Met, Broken> {
+fn run(level: Level, limits: Limits, with_model: bool, steps: &[Step]) -> Result<World, Broken> {
     let mut world = World::new(level, limits, with_model);
     for step in steps {
         let done = world.step(step);
         done.map_err(|broken| after_entries(broken, &world.told))?;
     }
-    Ok(world.met)
+    Ok(world)
 }
 
 pub(crate) fn failed(Broken(promise, shown): Broken) -> TestCaseError {
     TestCaseError::fail(format!("{promise}: {shown}"))
 }
 
-proptest! {
-    #![proptest_config(Config { cases: 80, max_shrink_time: 20_000, max_shrink_iters: 20_000, failure_persistence: None, ..Config::default() })]
+/// The model is dropped in the middle of a history if the machine chooses another order that is not
+/// promised. That must be rare, or the comparison would prove little.
+#[test]
+fn the_machine_does_what_was_promised() {
+    let (histories, dropped) = (AtomicU32::new(0), AtomicU32::new(0));
+    proptest!(config(100), |(level in draw::level(), steps in draw::steps(1..400))| {
+        let world = run(level, tight(), true, &steps.0).map_err(failed)?;
+        histories.fetch_add(1, Relaxed);
+        dropped.fetch_add(u32::from(world.model.is_none()), Relaxed);
+    });
+    let (histories, dropped) = (histories.into_inner(), dropped.into_inner());
+    println!("the model was dropped in {dropped} of {histories} histories");
+    assert!(dropped * 100 <= histories, "that is more than 1 %");
+}
 
-    #[test]
-    fn the_machine_does_what_was_promised(level in draw::level(), steps in draw::steps(1..400)) {
-        run(level, tight(), true, &steps.0).map_err(failed)?;
-    }
+proptest! {
+    #![proptest_config(config(80))]
 
     /// Each entry has room for only two ends or grants. The next entries do the rest, and no
     /// promise is broken meanwhile.
@@ -346,16 +358,15 @@ proptest! {
 /// Uses the same steps in each run, so the result does not depend on luck.
 #[test]
 fn every_answer_is_met() {
-    let rng = TestRng::from_seed(RngAlgorithm::ChaCha, &[7; 32]);
-    let mut runner = TestRunner::new_with_rng(Config::default(), rng);
+    let mut runner = fixed_runner();
     let mut met = Met::new();
     for nth in 0..200 {
-        let level = [Level::IN_TIME, Level::FIRST][nth % 2];
+        let level = [Level::LATEST, Level::FIRST, Level::LATEST, Level::IN_TIME][nth % 4];
         let drawn = draw::steps(200..300).new_tree(&mut runner);
         let steps = drawn.expect("a drawing").current();
         let one = run(level, tight(), true, &steps.0);
         let one = one.unwrap_or_else(|Broken(promise, shown)| panic!("{promise}: {shown}"));
-        for (word, count) in one {
+        for (word, count) in one.met {
             *met.entry(word).or_default() += count;
         }
         if WORDS.iter().all(|word| met.contains_key(*word)) {

@@ -92,6 +92,7 @@ pub(crate) const WORDS: &[&str] = &[
     "released: once",
     "renewed",
     "renewed: revoked",
+    "renewed: the end stays",
     "replayed",
     "replayed: one of many",
     "resized",

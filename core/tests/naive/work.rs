@@ -22,13 +22,13 @@ mod rules;
 use crate::input::{Input, Kind};
 use crate::invariants::{Broken, Checked, hold};
 use crate::run::{Met, after_entries, cluster, failed, restored, same};
+use crate::seeds::{config, fixed_runner};
 use crate::words;
 use book::Book;
 use draw::{Ask, Step};
 use ledger::Ledger;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
-use proptest::test_runner::{Config, RngSeed, TestRunner};
 use tenure_core::config::Reach;
 use tenure_core::entry::Entry;
 use tenure_core::ids::{Seed, ZoneId};
@@ -138,10 +138,7 @@ impl World {
             stamp,
             commands,
         };
-        let (slot, entry) = (
-            self.machine.applied().next(),
-            input.entry(1, Level::IN_TIME),
-        );
+        let (slot, entry) = (self.machine.applied().next(), input.entry(1, Level::LATEST));
         let (mut events, mut again) = (Vec::new(), Vec::new());
         self.machine.apply(slot, &entry, &mut events);
         self.told.push((input.clone(), events.clone()));
@@ -211,20 +208,8 @@ fn run(pace: Pace, steps: &[Step]) -> Result<Met, Broken> {
     Ok(world.ledger.into_met())
 }
 
-/// `PROPTEST_RNG_SEED` and `PROPTEST_CASES` choose other histories for the property tests.
-fn config() -> Config {
-    Config {
-        cases: 30,
-        rng_seed: RngSeed::Fixed(7),
-        max_shrink_time: 20_000,
-        max_shrink_iters: 20_000,
-        failure_persistence: None,
-        ..Config::default()
-    }
-}
-
 proptest! {
-    #![proptest_config(config())]
+    #![proptest_config(config(30))]
 
     #[test]
     fn limits_and_queues_do_what_was_promised(steps in draw::steps(1..250)) {
@@ -290,10 +275,7 @@ const CASES: &[&str] = &[
 
 #[test]
 fn every_case_of_limits_and_queues_is_met() {
-    let mut runner = TestRunner::new(Config {
-        rng_seed: RngSeed::Fixed(8),
-        ..config()
-    });
+    let mut runner = fixed_runner();
     let mut met = Met::new();
     for pace in [Pace::Calm, Pace::Hurried].into_iter().cycle().take(40) {
         let drawn = draw::steps(200..250).new_tree(&mut runner);

@@ -60,30 +60,33 @@ impl Book {
         );
         command.validity = Validity::ALWAYS;
         if let (false, Some(off)) = (own || self.level < Level::IN_TIME, asked.until) {
-            command.validity = Validity {
-                until: ClusterTime::from_nanos(now.saturating_add_signed(off)),
-                follows: self.known_end(command, &asked.ask),
-                renewal: None,
-                checked: None,
-            };
+            command.validity.until = ClusterTime::from_nanos(now.saturating_add_signed(off));
         }
+        self.name_predecessor(command, &asked.ask);
     }
 
-    /// The end of a lease that is renewed, as the server knows it.
-    fn known_end(&self, command: &Command, ask: &Ask) -> Option<ClusterTime> {
+    /// Lets a renewal name what it follows: the present state of its lease, another one, or none.
+    fn name_predecessor(&self, command: &mut Command, ask: &Ask) {
         let (Operation::Renew { fence, .. }, Ask::Renew { knows, .. }) = (&command.operation, ask)
         else {
-            return None;
+            return;
         };
         let mut all = self.leases.iter();
-        let lease = all.find(|(zone, of, _)| (zone, of) == (&command.zone, fence));
-        let ends = lease.map_or(0, |(.., ends)| *ends);
-        let known = match knows {
-            0 => 0,
-            1 => ends.saturating_sub(1),
-            _ => ends,
+        let lease = all.find(|lease| lease.place == (command.zone, *fence));
+        let (ends, renewals) = lease.map_or((0, 0), |lease| (lease.ends, lease.renewals));
+        let (end, renewal) = match knows {
+            0 => (Some(0), Some(renewals + 1)),
+            1 => (Some(ends.saturating_sub(1)), renewals.checked_sub(1)),
+            2 | 3 => (None, None),
+            _ => (Some(ends), Some(renewals)),
         };
-        Some(ClusterTime::from_nanos(known))
+        // A command of an earlier level may be applied after the level has risen.
+        if self.level >= Level::IN_TIME {
+            command.validity.follows = end.map(ClusterTime::from_nanos);
+        }
+        if self.level >= Level::SENDER_TIME {
+            command.validity.renewal = renewal;
+        }
     }
 
     /// Records the claims and grants of clients that can retry.

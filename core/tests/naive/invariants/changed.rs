@@ -67,7 +67,7 @@ impl Ledger {
         self.anew
             .push((zone, grant.fence, changes(&held.parts, asked)));
         self.respects_delays(grant)?;
-        held.fence = grant.fence;
+        (held.fence, held.renewals) = (grant.fence, 0);
         held.parts = with(&held.parts, asked);
         let left = held
             .ends

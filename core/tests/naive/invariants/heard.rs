@@ -77,8 +77,10 @@ impl Ledger {
                 fence,
                 ttl_ms,
                 revoked_ms,
+                remaining_ms,
+                ..
             } if !matches!(command.operation, Operation::Unheard { .. }) => {
-                self.hear_renewed(command, *fence, *ttl_ms, *revoked_ms)
+                self.hear_renewed(command, *fence, (*ttl_ms, *remaining_ms), *revoked_ms)
             }
             Answer::KeptAlive {
                 session,
@@ -212,6 +214,7 @@ impl Ledger {
             is_static: life == Life::Static,
             ends: lasts.map(|ms| self.now + ms * MS),
             leased_until: lasts.map(|ms| self.now + ms * MS),
+            renewals: 0,
             wanted: None,
             entered: grant.entered,
             delay_ms: grant.delay_ms,

@@ -5,6 +5,7 @@ use super::{Checked, Held, Ledger, Step, Waiting, hold};
 use tenure_core::ids::{Fence, SessionId, ZoneId};
 use tenure_core::machine::answer::{Event, Loss, Taken};
 use tenure_core::machine::command::{Command, Force, Life, Operation};
+use tenure_core::machine::level::Level;
 use tenure_core::time::ClusterTime;
 
 const MS: u64 = 1_000_000;
@@ -87,23 +88,22 @@ impl Ledger {
         &mut self,
         command: &Command,
         fence: Fence,
-        ttl_ms: u64,
+        (ttl_ms, remaining_ms): (u64, Option<u64>),
         revoked_ms: Option<u64>,
     ) -> Checked {
         let (now, floor) = (self.now, self.floor());
+        let counts = self.level >= Level::SENDER_TIME;
         let Some(held) = self.held(command.zone, fence) else {
             return hold(false, "only what is held is renewed", || format!("{fence}"));
         };
         let Life::Lease { ttl_ms: own } = held.life else {
             return hold(false, "only a lease is renewed", || format!("{fence}"));
         };
-        let whole = match command.operation {
-            Operation::Renew {
-                ttl_ms: Some(ttl_ms),
-                ..
-            } => ttl_ms,
-            _ => own,
+        let new = match command.operation {
+            Operation::Renew { ttl_ms, .. } => ttl_ms,
+            _ => None,
         };
+        let whole = new.unwrap_or(own);
         let asked = now + whole * MS;
         let mut ends = asked;
         if let Some(wanted) = &mut held.wanted {
@@ -111,15 +111,27 @@ impl Ledger {
             // The answer may be lost, but a holder that requests less believes less.
             wanted.believes = wanted.believes.min(asked).max(now + ttl_ms * MS);
         }
-        // A renewal shortens nothing if another one came after its server read the end of the
-        // lease.
+        // A renewal shortens a lease only if it names the renewal before it. In the earlier levels
+        // its server names the end instead.
         let known = command.validity.follows.map(ClusterTime::as_nanos);
-        let is_late = known.is_some() && known != held.leased_until;
-        if !(is_late && Some(asked) < held.leased_until) {
-            held.life = Life::Lease { ttl_ms: whole };
+        let is_next = match counts {
+            true => new.is_some() && command.validity.renewal == Some(held.renewals),
+            false => known.is_none() || known == held.leased_until,
+        };
+        held.renewals += 1;
+        let stays = !is_next && Some(asked) < held.leased_until;
+        if !stays {
             held.leased_until = Some(asked);
             held.ends = Some(ends.max(floor));
         }
+        if !stays || counts {
+            held.life = Life::Lease { ttl_ms: whole };
+        }
+        hold(
+            remaining_ms.is_some() == (stays && counts),
+            "a renewal tells if the end stays later",
+            || format!("{fence}: {remaining_ms:?}"),
+        )?;
         let left = held.wanted.as_ref().map(|wanted| wanted.left_ms(now));
         hold(
             ttl_ms == ends.saturating_sub(now) / MS && revoked_ms == left,

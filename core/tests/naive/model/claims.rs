@@ -268,6 +268,7 @@ impl Zone {
                 Life::Lease { ttl_ms } => Some(now + ttl_ms * MS),
                 Life::Static | Life::Session | Life::Fixed { .. } => None,
             },
+            renewals: 0,
             revoked: None,
             entered: u32::from(of.reentrant),
             delay_ms: of.delay_ms,

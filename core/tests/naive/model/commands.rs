@@ -163,31 +163,36 @@ impl Zone {
         let Life::Lease { ttl_ms: own } = grant.life else {
             return Answer::Refused(Refusal::NotLeased);
         };
+        let names_last = ttl_ms.is_some() && validity.renewal == Some(grant.renewals);
         let ttl_ms = ttl_ms.unwrap_or(own);
         let until = now + ttl_ms * MS;
-        // A late renewal shortens nothing: another one came after its server read the end of the
-        // lease.
-        let moved = |known: ClusterTime| Some(known.as_nanos()) != grant.leased_until;
-        let shortens = grant.leased_until.is_some_and(|end| until < end);
-        if shortens && validity.follows.is_some_and(moved) {
-            return Answer::Renewed {
-                fence,
-                ttl_ms: ttl_ms.min(grant.left_ms(now).unwrap_or(u64::MAX)),
-                revoked_ms: grant.left_ms(now),
-                renewal: None,
-                remaining_ms: None,
-            };
+        let counts = self.level >= Level::SENDER_TIME;
+        // Before renewals had numbers, the server named the end that it had read.
+        let knows_end = |known: ClusterTime| Some(known.as_nanos()) == grant.leased_until;
+        let may_shorten = match counts {
+            true => names_last,
+            false => validity.follows.is_none_or(knows_end),
+        };
+        let kept = grant
+            .leased_until
+            .filter(|end| until < *end && !may_shorten);
+        if kept.is_none() {
+            grant.leased_until = Some(until);
+            let until = grant.revoked.map_or(until, |end| until.min(end));
+            grant.until = Some(until.max(self.floor));
         }
-        grant.life = Life::Lease { ttl_ms };
-        grant.leased_until = Some(until);
-        let until = grant.revoked.map_or(until, |end| until.min(end));
-        grant.until = Some(until.max(self.floor));
+        if kept.is_none() || counts {
+            grant.life = Life::Lease { ttl_ms };
+        }
+        grant.renewals += 1;
+        let revoked_ms = grant.left_ms(now);
+        let left_ms = |end: Nanos| ((end - now) / MS).min(revoked_ms.unwrap_or(u64::MAX));
         Answer::Renewed {
             fence,
-            ttl_ms: until.saturating_sub(now) / MS,
-            revoked_ms: grant.left_ms(now),
-            renewal: None,
-            remaining_ms: None,
+            ttl_ms: left_ms(until),
+            revoked_ms,
+            renewal: counts.then_some(grant.renewals),
+            remaining_ms: kept.filter(|_| counts).map(left_ms),
         }
     }
 
@@ -508,6 +513,10 @@ pub(crate) fn answer_word(answer: &Answer) -> &'static str {
             revoked_ms: Some(_),
             ..
         } => "renewed: revoked",
+        Answer::Renewed {
+            remaining_ms: Some(_),
+            ..
+        } => "renewed: the end stays",
         Answer::Renewed { .. } => "renewed",
         Answer::Cancelled { .. } => "cancelled",
         Answer::SessionOpened { .. } => "opened",

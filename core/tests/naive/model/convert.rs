@@ -178,6 +178,7 @@ impl Zone {
         let old = self.take_grant(old, now);
         let grant = Grant {
             fence,
+            renewals: 0,
             parts: with(&old.parts, parts),
             since: now,
             ..old
