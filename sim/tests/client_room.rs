@@ -1,9 +1,13 @@
 //! Tests the client's half of the protocol under faults, with three real nodes, real bytes, and
 //! clients whose clocks drift apart.
 //!
-//! Two clients never believe in the same exclusive lock at once, and all locks are free after all
-//! clients have released them. That holds while servers pause and recover, links break or lose
-//! their bytes, and answers come late, twice or never.
+//! Two tasks never believe in the same exclusive lock at once, none relies on a lease for longer
+//! than it lasts, each push makes at most one item, and all locks are free after all clients have
+//! released them. That holds while servers pause and recover, tasks give up their claims, links
+//! break, lose their bytes or hold them back for more than a minute, and answers come late, twice
+//! or never.
+//!
+//! `TENURE_SEED` names the first seed, and `TENURE_SEEDS` their number.
 
 mod client_room {
     pub(crate) mod user;
@@ -15,10 +19,21 @@ use client_room::world::{Seen, World};
 /// The number of seeds. Each one is a run with twenty seconds of faults.
 const SEEDS: u64 = 20;
 
+fn number_from_env(name: &str) -> Option<u64> {
+    let text = std::env::var(name).ok()?;
+    Some(
+        text.parse()
+            .unwrap_or_else(|_| panic!("{name} is no number")),
+    )
+}
+
 #[test]
 fn two_clients_never_believe_in_one_lock_and_all_is_well_after_the_faults() {
     let mut seen = Seen::default();
-    for seed in 1..=SEEDS {
+    let first = number_from_env("TENURE_SEED").unwrap_or(1);
+    let seeds = number_from_env("TENURE_SEEDS").unwrap_or(SEEDS);
+    for seed in first..first + seeds {
+        println!("seed {seed}");
         let mut world = World::new(seed);
         world.run();
         let after = world.run_without_faults();
@@ -31,9 +46,17 @@ fn two_clients_never_believe_in_one_lock_and_all_is_well_after_the_faults() {
             left.is_empty(),
             "seed {seed}: a released lock is held: {left:?}"
         );
+        let twice = world.thaw();
+        assert!(twice.is_empty(), "seed {seed}: pushed twice: {twice:?}");
         seen.add(&world.seen);
     }
-    // The checks mean something only if the faults had an effect.
+    if seeds >= SEEDS {
+        assert_faults_had_an_effect(&seen);
+    }
+}
+
+/// Without that the checks would mean nothing.
+fn assert_faults_had_an_effect(seen: &Seen) {
     assert!(seen.grants > 500, "{seen:?}");
     assert!(seen.lost > 20, "{seen:?}");
     assert!(seen.replayed > 5, "{seen:?}");
@@ -41,6 +64,8 @@ fn two_clients_never_believe_in_one_lock_and_all_is_well_after_the_faults() {
     assert!(seen.sessions_lost > 0, "{seen:?}");
     assert!(seen.leaders > 2 * SEEDS, "{seen:?}");
     assert!(seen.outages > SEEDS, "{seen:?}");
+    assert!(seen.late_requests > SEEDS, "{seen:?}");
+    assert!(seen.abandoned_beside > SEEDS / 2, "{seen:?}");
 }
 
 #[test]

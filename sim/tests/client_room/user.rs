@@ -11,10 +11,14 @@ use tenure_core::machine::answer::Answer;
 use tenure_core::machine::command::{Acquire, Life, Mode};
 use tenure_core::machine::key::Key;
 use tenure_core::machine::parts::Parts;
+use tenure_core::node::input::{Ask, Proof};
 use tenure_core::time::HostTime;
 use tenure_core::token::{ApiKey, PrivateKey};
 use tenure_core::wire::client::ServerMessage;
 use tenure_sim::rand::Rand;
+
+/// The tasks of a program. Each one claims or holds one lock at a time.
+const TASKS: usize = 2;
 
 /// A clock that differs from true time by at most what clients allow for.
 #[derive(Clone, Copy)]
@@ -48,20 +52,27 @@ pub(crate) fn keys() -> [Key; 2] {
     ["a", "b"].map(|path| Key::from_path(path).expect("a good path"))
 }
 
+/// The work queue to which programs push items.
+pub(crate) fn queue() -> Key {
+    Key::channel("jobs", None).expect("a good name")
+}
+
 fn scale(value: u64, by: u64, of: u64) -> u64 {
     let scaled = u128::from(value) * u128::from(by) / u128::from(of);
     u64::try_from(scaled).unwrap_or(u64::MAX)
 }
 
-/// A program with one client.
+/// A program whose tasks share one client.
 pub(crate) struct User {
     pub(crate) client: Client,
     pub(crate) clock: Clock,
     pub(crate) link: Option<(LinkId, usize)>,
     /// The locks that the program holds, as far as it was told.
-    pub(crate) held: BTreeMap<Fence, Key>,
-    pub(crate) call: Option<CallId>,
+    pub(crate) held: BTreeMap<Fence, Proof>,
+    /// The claims in progress, with their locks.
+    claims: BTreeMap<CallId, Key>,
     pub(crate) grants: u64,
+    number: usize,
     calls: u64,
     session: bool,
 }
@@ -108,72 +119,114 @@ impl User {
             clock,
             link: None,
             held: BTreeMap::new(),
-            call: None,
+            claims: BTreeMap::new(),
             grants: 0,
+            number,
             calls: 0,
             session,
         }
     }
 
-    /// The fence under which the program believes to hold `key` at this true moment, if it does.
-    pub(crate) fn believes(&self, key: &Key, now: u64) -> Option<Fence> {
+    /// The fences under which the program believes to hold `key` at this true moment, each with the
+    /// true time until which it does.
+    pub(crate) fn beliefs(&self, key: &Key, now: u64) -> Vec<(Fence, u64)> {
         let now = self.clock.read(now);
-        let held = self.held.iter().filter(|(_, of)| *of == key);
-        held.map(|(fence, _)| *fence).find(|fence| {
-            let until = self.client.belief(*fence);
-            until.is_some_and(|until| until.is_none_or(|until| now < until))
-        })
+        let held = self.held.iter().filter(|(_, proof)| proof.key == *key);
+        let belief = |(fence, _): (&Fence, _)| {
+            let until = self.client.belief(*fence)?.unwrap_or(HostTime::MAX);
+            (now < until).then(|| (*fence, self.clock.true_time(until)))
+        };
+        held.filter_map(belief).collect()
     }
 
-    /// Takes a lock, releases one, or gives up a call.
+    /// Whether both tasks claim the same lock.
+    pub(crate) fn claims_one_lock_twice(&self) -> bool {
+        let mut claimed = self.claims.values();
+        claimed
+            .next()
+            .is_some_and(|key| claimed.any(|other| other == key))
+    }
+
+    /// Lets one of the tasks that claim a lock give up.
+    pub(crate) fn abandon(&mut self, rand: &mut Rand) -> Option<Input> {
+        let call = *self.claims.keys().nth(rand.index(TASKS))?;
+        self.claims.remove(&call);
+        Some(Input::Abandon { call })
+    }
+
+    /// Lets one task take a lock, renew or release one, give up a claim, or push an item.
     pub(crate) fn decide(&mut self, rand: &mut Rand) -> Option<Input> {
-        if let Some(call) = self.call {
-            if rand.below(20) > 0 {
-                return None;
-            }
-            self.call = None;
-            return Some(Input::Abandon { call });
+        if rand.below(12) == 0 {
+            let push = Want::Ask(self.push());
+            return Some(self.call(push));
         }
+        let task = rand.index(TASKS);
+        if let Some(proof) = self.held.values().nth(task).cloned() {
+            let fence = proof.fence;
+            let want = match rand.below(4) {
+                0 => {
+                    self.held.remove(&fence);
+                    Want::Release { fence }
+                }
+                1 if proof.session.is_none() => {
+                    let ttl_ms = Some([600, 3_000][rand.index(2)]);
+                    Want::Ask(Ask::Renew { proof, ttl_ms })
+                }
+                _ => return None,
+            };
+            return Some(self.call(want));
+        }
+        if task < self.held.len() + self.claims.len() {
+            return (rand.below(20) == 0).then(|| self.abandon(rand))?;
+        }
+        Some(self.claim(rand))
+    }
+
+    fn call(&mut self, want: Want) -> Input {
         self.calls += 1;
         let call = CallId(self.calls);
-        if let Some(fence) = self.held.keys().next().copied() {
-            if rand.below(4) > 0 {
-                return None;
-            }
-            self.held.remove(&fence);
-            return Some(Input::Call {
-                call,
-                want: Want::Release { fence },
-            });
-        }
+        Input::Call { call, want }
+    }
+
+    fn claim(&mut self, rand: &mut Rand) -> Input {
         let lease = Life::Lease {
             ttl_ms: rand.range(600, 2_000),
         };
-        let by_session = self.session && rand.below(3) > 0;
+        let by_session = self.session && rand.below(2) > 0;
+        let key = keys()[rand.index(2)].clone();
         let acquire = Acquire {
             wait_ms: [0, rand.range(1, 4_000)][rand.index(2)],
-            delay_ms: [0, rand.range(1, 2_000)][rand.index(2)],
+            delay_ms: [0, 0, rand.range(1, 2_000)][rand.index(3)],
             ..Acquire::of(
-                Parts::one(keys()[rand.index(2)].clone(), Mode::Exclusive),
+                Parts::one(key.clone(), Mode::Exclusive),
                 if by_session { Life::Session } else { lease },
             )
         };
         let renew = rand.below(4) > 0;
-        self.call = Some(call);
-        Some(Input::Call {
-            call,
-            want: Want::Acquire { acquire, renew },
-        })
+        let input = self.call(Want::Acquire { acquire, renew });
+        self.claims.insert(CallId(self.calls), key);
+        input
     }
 
-    /// Releases all locks, and gives up the call in progress.
+    /// A push with data of its own.
+    fn push(&self) -> Ask {
+        Ask::Push {
+            channel: queue(),
+            data: Bytes::from(format!("{}/{}", self.number, self.calls)),
+            replace: false,
+            delay_ms: 0,
+            priority: 0,
+            attempts: 0,
+            retries_last: false,
+        }
+    }
+
+    /// Releases all locks, and gives up the claims in progress.
     pub(crate) fn leave(&mut self) -> Vec<Input> {
-        let call = self.call.take().map(|call| Input::Abandon { call });
-        let mut inputs: Vec<Input> = call.into_iter().collect();
+        let claims = std::mem::take(&mut self.claims).into_keys();
+        let mut inputs: Vec<Input> = claims.map(|call| Input::Abandon { call }).collect();
         for fence in std::mem::take(&mut self.held).into_keys() {
-            self.calls += 1;
-            let (call, want) = (CallId(self.calls), Want::Release { fence });
-            inputs.push(Input::Call { call, want });
+            inputs.push(self.call(Want::Release { fence }));
         }
         inputs
     }
@@ -195,18 +248,17 @@ impl User {
             Output::Disconnect { link } => Some(Act::Disconnect(link)),
             Output::Send { link, bytes } => Some(Act::Send(link, bytes)),
             Output::Answer { call, result } => {
-                if self.call == Some(call) {
-                    self.call = None;
-                }
+                self.claims.remove(&call);
                 let Ok(ServerMessage::Decided {
                     answer: Answer::Granted(grant),
+                    token: Some(token),
                     ..
                 }) = result
                 else {
                     return None;
                 };
                 self.grants += 1;
-                self.held.insert(grant.fence, grant.key().clone());
+                self.held.insert(grant.fence, Proof::of(&grant, token));
                 Some(Act::Believes {
                     key: grant.key().clone(),
                     replayed: grant.replayed,
@@ -215,7 +267,7 @@ impl User {
             }
             Output::Grant { fence, news } => match news {
                 News::Until(_) | News::Revoked { .. } => {
-                    let key = self.held.get(&fence)?.clone();
+                    let key = self.held.get(&fence)?.key.clone();
                     let (replayed, fresh) = (false, false);
                     Some(Act::Believes {
                         key,

@@ -1,18 +1,20 @@
-//! Three nodes, a network that delays, loses and disconnects, and a nemesis.
+//! Three nodes, a network that delays, loses, holds back and disconnects, and a nemesis.
 
-use super::user::{Act, Clock, User, keys};
+mod checks;
+mod lines;
+
+use super::user::{Act, Clock, User};
 use bytes::{Bytes, BytesMut};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use lines::Line;
+use std::collections::{BTreeMap, VecDeque};
 use tenure_core::client::{Input as ToClient, LinkId};
-use tenure_core::config::{Config, Member, Principal};
+use tenure_core::config::{Config, Member};
 use tenure_core::hash::hash64_after;
-use tenure_core::ids::{Boot, ClusterId, Fence, NodeId, Seed, Tag, ZoneId};
-use tenure_core::machine::key::Key;
+use tenure_core::ids::{Boot, ClusterId, Fence, NodeId, Seed};
 use tenure_core::node::Origin;
 use tenure_core::node::input::Input;
 use tenure_core::node::output::{OperatorEvent, Output};
 use tenure_core::node::{Node, Secrets};
-use tenure_core::query::inspect;
 use tenure_core::replica::message::Message;
 use tenure_core::replica::record::Recovered;
 use tenure_core::wire::client::ServerConnection;
@@ -23,6 +25,8 @@ const USERS: usize = 5;
 const MS: u64 = 1_000_000;
 const FAULTS_END: u64 = 20_000 * MS;
 const END: u64 = 45_000 * MS;
+/// When the bytes arrive that are held back for longer than servers remember answers.
+const THAW: u64 = FAULTS_END + 70_000 * MS;
 
 /// Counts what happened, so that a test can check that the faults had an effect.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -35,6 +39,11 @@ pub(crate) struct Seen {
     pub(crate) leaders: u64,
     /// How often a program was disconnected for longer than it waits for an answer.
     pub(crate) outages: u64,
+    /// How many requests reached a server after their program had disconnected.
+    pub(crate) late_requests: u64,
+    /// How often a task gave up a claim whose connection had broken, while another task of its
+    /// program claimed the same lock.
+    pub(crate) abandoned_beside: u64,
 }
 
 impl Seen {
@@ -46,6 +55,8 @@ impl Seen {
         self.sessions_lost += other.sessions_lost;
         self.leaders += other.leaders;
         self.outages += other.outages;
+        self.late_requests += other.late_requests;
+        self.abandoned_beside += other.abandoned_beside;
     }
 }
 
@@ -59,6 +70,8 @@ enum Event {
     ToServer(Conn, Bytes),
     ToUser(Conn, Bytes),
     Breaks(Conn),
+    /// The server learns that the program has disconnected.
+    Closes(Conn),
     UserWakes(usize),
     Decides(usize),
     Nemesis,
@@ -73,15 +86,6 @@ struct Server {
     /// The server is disconnected from its peers until then.
     alone: u64,
     connections: BTreeMap<u64, (Conn, ServerConnection)>,
-}
-
-struct Line {
-    server: usize,
-    number: u64,
-    /// The connection loses all bytes until then.
-    dead: u64,
-    /// When the last byte arrives, in each direction. Later bytes arrive after it.
-    last: [u64; 2],
 }
 
 pub(crate) struct World {
@@ -155,13 +159,13 @@ impl World {
             }
         }
         self.run_until(END + 10_000 * MS);
-        let machines = self.servers.iter().map(|server| server.node.view().machine);
-        let machine = machines.max_by_key(|machine| machine.applied());
-        let machine = machine.expect("there are servers");
-        let view = |key: Key| inspect(machine, ZoneId::new(0), &key, machine.stamp());
-        let views = keys().into_iter().map(view);
-        let held = views.filter(|view| !view.holders.is_empty());
-        held.map(|view| format!("{view:?}")).collect()
+        self.held()
+    }
+
+    /// Lets the last bytes arrive that were held back. Returns the data that was pushed twice.
+    pub(crate) fn thaw(&mut self) -> Vec<Bytes> {
+        self.run_until(THAW + 2_000 * MS);
+        self.pushed_twice()
     }
 
     /// A hash of all events.
@@ -218,13 +222,12 @@ impl World {
             }
             Event::Connects(conn, server) => self.connects(conn, server),
             Event::ToServer(conn, bytes) => self.asks(conn, &bytes),
-            Event::ToUser(conn, bytes) => {
-                if self.lines.contains_key(&conn) {
-                    let (at, link) = conn;
-                    self.user(at, ToClient::Received { link, bytes });
-                }
+            Event::ToUser(conn, bytes) => self.receives(conn, bytes),
+            Event::Closes(conn) => self.close(conn),
+            Event::Breaks(conn) => {
+                self.breaks(conn);
+                self.abandon_after_break(conn.0);
             }
-            Event::Breaks(conn) => self.breaks(conn),
             Event::UserWakes(at) => {
                 if self.alarms[1][at] <= self.now {
                     self.alarms[1][at] = 0;
@@ -233,7 +236,8 @@ impl World {
             }
             Event::Decides(_) if self.is_over => {}
             Event::Decides(at) => {
-                let delay = self.rand.range(20, 400) * MS;
+                self.check_all_beliefs();
+                let delay = self.rand.range(10, 200) * MS;
                 self.after(delay, Event::Decides(at));
                 if let Some(input) = self.users[at].decide(&mut self.rand) {
                     self.user(at, input);
@@ -328,7 +332,7 @@ impl World {
                 let delay = self.rand.range(MS / 5, 3 * MS);
                 self.after(delay, Event::Connects((at, link), server));
             }
-            Act::Disconnect(link) => self.close((at, link)),
+            Act::Disconnect(link) => self.disconnects((at, link)),
             Act::Send(link, bytes) => self.carry((at, link), 0, bytes),
             Act::Believes {
                 key,
@@ -339,149 +343,47 @@ impl World {
                 self.seen.extended += u64::from(!fresh);
                 self.seen.replayed += u64::from(replayed);
                 self.trace = hash64_after(self.trace, &self.now.to_le_bytes());
-                let believers: Vec<_> = (0..USERS)
-                    .filter_map(|at| Some((at, self.users[at].believes(&key, self.now)?)))
-                    .collect();
-                assert!(
-                    believers.len() < 2,
-                    "at {} ms: {key} is believed in by {believers:?}",
-                    self.now / MS
-                );
+                self.check_beliefs(&key);
             }
             Act::Lost => self.seen.lost += 1,
             Act::SessionLost => self.seen.sessions_lost += 1,
         }
     }
 
-    fn connects(&mut self, conn: Conn, server: usize) {
-        let (at, link) = conn;
-        if self.users[at].link != Some((link, server)) {
-            return;
+    /// A task often gives up its claim while the connection is down.
+    fn abandon_after_break(&mut self, at: usize) {
+        if self.rand.chance(500_000) {
+            let user = &mut self.users[at];
+            self.seen.abandoned_beside += u64::from(user.claims_one_lock_twice());
+            if let Some(input) = user.abandon(&mut self.rand) {
+                self.user(at, input);
+            }
         }
-        if self.cut[at] > self.now {
-            return self.user(at, ToClient::Down { link });
-        }
-        let number = self.next;
-        let line = Line {
-            server,
-            number,
-            dead: 0,
-            last: [0; 2],
-        };
-        self.lines.insert(conn, line);
-        let mut hello = BytesMut::new();
-        let of = &mut self.servers[server];
-        let connection = ServerConnection::new(Principal::Local, &of.config, &mut hello);
-        of.connections.insert(number, (conn, connection));
-        self.user(at, ToClient::Connected { link });
-        self.carry(conn, 1, hello.freeze());
-    }
-
-    /// Sends bytes on a connection. They arrive in order, and are sometimes late or lost.
-    fn carry(&mut self, conn: Conn, direction: usize, bytes: Bytes) {
-        let slow = self.rand.below(50) == 0;
-        let delay = self
-            .rand
-            .range(MS / 10, if slow { 600 * MS } else { 3 * MS });
-        let Some(line) = self.lines.get_mut(&conn) else {
-            return;
-        };
-        let dead = line.dead.max(self.cut[conn.0]);
-        if dead > self.now || bytes.is_empty() {
-            return;
-        }
-        let last = &mut line.last[direction];
-        *last = (*last).max(self.now + delay);
-        let when = *last;
-        let event = match direction {
-            0 => Event::ToServer(conn, bytes),
-            _ => Event::ToUser(conn, bytes),
-        };
-        self.at(when, event);
-    }
-
-    fn asks(&mut self, conn: Conn, bytes: &Bytes) {
-        let Some(line) = self.lines.get(&conn) else {
-            return;
-        };
-        let (at, number) = (line.server, line.number);
-        let server = &mut self.servers[at];
-        let Some((_, connection)) = server.connections.get_mut(&number) else {
-            return;
-        };
-        let (mut input, mut asked, mut out) =
-            (BytesMut::from(&bytes[..]), Vec::new(), BytesMut::new());
-        let read = connection.read(&server.config, &mut input, &mut asked, &mut out);
-        if read.is_err() {
-            return self.breaks(conn); // a part of the stream was lost before
-        }
-        self.carry(conn, 1, out.freeze());
-        for one in asked {
-            let (request, tag) = (
-                one.request,
-                Tag {
-                    conn: number,
-                    request: one.number,
-                },
-            );
-            self.node(at, Input::Request { tag, request });
-        }
-    }
-
-    /// Closes a connection. The server learns it at once.
-    fn close(&mut self, conn: Conn) {
-        let Some(line) = self.lines.remove(&conn) else {
-            return;
-        };
-        let Some((_, connection)) = self.servers[line.server].connections.remove(&line.number)
-        else {
-            return;
-        };
-        let open: BTreeSet<u64> = connection.open().collect();
-        for request in open {
-            let tag = Tag {
-                conn: line.number,
-                request,
-            };
-            self.node(
-                line.server,
-                Input::Gone {
-                    tag,
-                    returns: false,
-                },
-            );
-        }
-        let conn = line.number;
-        self.node(line.server, Input::Closed { conn });
-    }
-
-    fn breaks(&mut self, conn: Conn) {
-        self.close(conn);
-        let (at, link) = conn;
-        self.user(at, ToClient::Down { link });
     }
 
     fn nemesis(&mut self) {
         if self.now >= FAULTS_END - 2_000 * MS {
             return;
         }
-        let delay = self.rand.range(100, 700) * MS;
+        let delay = self.rand.range(50, 400) * MS;
         self.after(delay, Event::Nemesis);
         let server = self.rand.index(SERVERS);
         let until = self.now + self.rand.range(100, 2_500) * MS;
-        let conns: Vec<Conn> = self.lines.keys().copied().collect();
-        match self.rand.below(6) {
-            0 => self.servers[server].paused = until,
-            1 => self.servers[server].alone = until,
-            2 if !conns.is_empty() => {
-                let conn = conns[self.rand.index(conns.len())];
-                self.after(0, Event::Breaks(conn));
-            }
-            3 if !conns.is_empty() => {
-                let conn = conns[self.rand.index(conns.len())];
-                if let Some(line) = self.lines.get_mut(&conn) {
-                    line.dead = until;
-                }
+        let conns = self.in_use();
+        let conn = (!conns.is_empty()).then(|| conns[self.rand.index(conns.len())]);
+        let line = conn.and_then(|conn| Some((conn, self.lines.get_mut(&conn)?)));
+        match (self.rand.below(12), line) {
+            (0, _) => self.servers[server].paused = until,
+            (1, _) => self.servers[server].alone = until,
+            (2 | 3, Some((conn, _))) => self.after(0, Event::Breaks(conn)),
+            (4, Some((_, line))) => line.dead = until,
+            (5 | 6, Some((_, line))) => line.held = line.held.max(until),
+            (7, Some((_, line))) => line.held = THAW,
+            // Requests arrive, their answers are lost, and then the connection breaks.
+            (8 | 9, Some((conn, line))) => {
+                line.mute = until;
+                let delay = self.rand.below(until - self.now);
+                self.after(delay, Event::Breaks(conn));
             }
             _ => {
                 let user = self.rand.index(USERS);
