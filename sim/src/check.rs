@@ -7,6 +7,7 @@
 pub mod belief;
 pub mod callers;
 pub mod calls;
+pub mod deadlines;
 pub mod grants;
 pub mod history;
 pub mod items;

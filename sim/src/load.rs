@@ -13,6 +13,7 @@ mod leave;
 mod op;
 mod renew;
 mod take;
+mod timing;
 mod watch;
 mod work;
 mod write;
@@ -28,7 +29,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use tenure_core::config::{KeyHash, Principal};
 use tenure_core::ids::{
-    ChangeId, Fence, RequestId, RequestSeq, SessionId, Tag, TicketId, Version, ZoneId,
+    ChangeId, Fence, RequestId, RequestSeq, SessionId, Slot, Tag, TicketId, Version, ZoneId,
 };
 use tenure_core::machine::answer::{Grant, Taken};
 use tenure_core::machine::command::Client as Named;
@@ -212,6 +213,11 @@ struct Held {
     life: Life,
     proof: Proof,
     until: u64,
+    /// When the client last asked for another time to live, by its own clock. The answers to
+    /// earlier renewals no longer count.
+    ttl_asked: u64,
+    /// The highest number in an answer to a renewal.
+    renewal: u32,
     releasing: bool,
     forgotten: bool,
     /// How often the client entered the grant; zero if it is not re-entrant.
@@ -260,6 +266,8 @@ pub struct Client {
     converter: Rand,
     config_seen: ChangeId,
     home: usize,
+    /// The highest position of the log in the answers that it has had.
+    last_slot: Slot,
     session: Option<Session>,
     held: Vec<Held>,
     ops: BTreeMap<u64, Op>,
@@ -326,6 +334,7 @@ impl Client {
             converter: Rand::nth(seed, "converter", index),
             config_seen: ChangeId::new(0),
             home,
+            last_slot: Slot::new(0),
             session: None,
             held: Vec::new(),
             ops: BTreeMap::new(),
@@ -473,6 +482,7 @@ impl Client {
             scene.acts.extend(close);
         }
         self.life += 1;
+        self.last_slot = Slot::new(0);
         self.session = None;
         self.next_seq = 0;
         self.open_seqs.clear();
@@ -529,6 +539,8 @@ impl Client {
             life: grant.life,
             proof,
             until,
+            ttl_asked: 0,
+            renewal: 0,
             releasing: false,
             forgotten,
             entries: u32::from(grant.entered > 0),

@@ -87,6 +87,8 @@ pub enum Scenario {
     Castaway,
     /// Clients are users whose rights an operator changes, while servers die and are cut off.
     Rights,
+    /// Requests are held back before they reach a node, for seconds and for minutes, while their clients go on elsewhere.
+    LateRequests,
     /// Clients also use limits and work queues, under the faults of the swarm or of another scenario.
     Work,
 }
@@ -120,6 +122,7 @@ impl Scenario {
         ("old-disks", Self::OldDisks),
         ("castaway", Self::Castaway),
         ("rights", Self::Rights),
+        ("late-requests", Self::LateRequests),
         ("work", Self::Work),
     ];
 
@@ -198,6 +201,12 @@ pub enum Fault {
     PauseLeader,
     /// The processes of all servers are paused.
     PauseAll,
+    /// A server's process is paused for longer than answers are remembered.
+    PauseLong,
+    /// A balancer holds back the requests for one server, for some seconds.
+    HoldRequests,
+    /// The same, for longer than answers are remembered.
+    HoldRequestsLong,
     /// A server crashes again and again, soon after each start.
     RestartLoop,
     /// A server's rounds take a hundred times longer.
@@ -271,7 +280,7 @@ pub enum Fault {
 }
 
 /// The options of the nemesis, which causes faults.
-#[derive(Clone, Debug, Deserialize, Serialize)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct NemesisKnobs {
     /// The mean time between two faults; no faults if none. Only the list of faults depends on it.
     #[serde(skip)]
@@ -282,6 +291,9 @@ pub struct NemesisKnobs {
     /// The mean time after which an operator closes the zone again; never if none. Only the list of faults depends on it.
     #[serde(skip)]
     pub closes_every: Option<Nanos>,
+    /// The mean time after which requests are held back again; never if none. Only the list of faults depends on it.
+    #[serde(skip)]
+    pub holds_every: Option<Nanos>,
     /// The mean time for which a crashed server stays down.
     pub down_mean: Nanos,
     /// The mean duration of a pause, a partition or a clogged link.
@@ -339,6 +351,7 @@ impl Plan {
                 plan.swarm(&mut rand);
                 plan.narrow(seed);
                 plan.stretch(seed);
+                plan.hold_requests(seed);
                 plan.bound(TinyLimits::draw(seed));
             }
             Scenario::Tiny => {
@@ -384,10 +397,8 @@ impl Plan {
             Scenario::Arbiter => plan.arbiter(&mut rand),
             Scenario::Members => plan.members(&mut rand),
             Scenario::Roles => plan.roles(&mut rand),
-            Scenario::Outage => {
-                plan.safety = 40 * SECOND;
-                plan.trouble(6 * SECOND, &[(Fault::CutAll, 2), (Fault::Mend, 1)]);
-            }
+            Scenario::LateRequests => plan.late_requests(&mut rand),
+            Scenario::Outage => plan.outage(),
             Scenario::ColdFollower => plan.cold_follower(&mut rand),
             Scenario::FullDisks => plan.full_disks(&mut rand),
             Scenario::Graphs => plan.stable_graphs(&mut rand),
@@ -460,11 +471,9 @@ impl Plan {
                 limits: TinyLimits::default(),
             },
             nemesis: NemesisKnobs {
-                every: None,
-                troubles: Vec::new(),
-                closes_every: None,
                 down_mean: 500 * MS,
                 stall_mean: 800 * MS,
+                ..NemesisKnobs::default()
             },
             bad_clock: None,
             bent_ppm: None,
@@ -475,6 +484,11 @@ impl Plan {
             graphs: false,
             users: 0,
         }
+    }
+
+    fn outage(&mut self) {
+        self.safety = 40 * SECOND;
+        self.trouble(6 * SECOND, &[(Fault::CutAll, 2), (Fault::Mend, 1)]);
     }
 
     /// In half of the cases the bad clock is that of the leader.

@@ -8,6 +8,7 @@ mod door;
 mod effects;
 mod event;
 mod graphs;
+mod held;
 mod lines;
 mod liveness;
 mod members;
@@ -32,6 +33,7 @@ use crate::trace::{Print, Trace};
 use crate::transcript::HEAD;
 use event::{Event, Queue};
 use graphs::Graphs;
+use held::Holds;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 use tenure_core::ids::{Fence, Slot, Tag};
@@ -81,9 +83,9 @@ pub struct World {
     nemesis: Rand,
     wire: Rand,
     crashes: Rand,
-    /// The server of each request, and when the request arrives. A client can't disconnect before
-    /// that.
+    /// The server of each request, and from when it can learn that the client has disconnected.
     asked: BTreeMap<Tag, (usize, Nanos)>,
+    holds: Holds,
     /// The storages behind the locks. Each refuses a lower fence than it has seen.
     stores: BTreeMap<Key, Fence>,
     phase: Phase,
@@ -155,6 +157,7 @@ impl World {
             wire: Rand::stream(seed, "client wire"),
             crashes: Rand::stream(seed, "crashes"),
             asked: BTreeMap::new(),
+            holds: Holds::default(),
             stores: BTreeMap::new(),
             phase: Phase::Safety,
             graphs: Graphs::new(seed),
@@ -254,8 +257,11 @@ impl World {
         if self.checkers.errors.first().is_none() {
             self.judge_the_end();
         }
-        let shared = self.checkers.history.locks.shared > 0;
-        self.marks.sometimes(shared, Mark::ShareHeld);
+        let locks = &self.checkers.history.locks;
+        self.marks.sometimes(locks.shared > 0, Mark::ShareHeld);
+        self.marks.sometimes(locks.kept > 0, Mark::LeaseKept);
+        self.marks
+            .sometimes(locks.shortened > 0, Mark::LeaseShortened);
         let reproposed = self.checkers.votes.reproposed() > 0;
         self.marks.sometimes(reproposed, Mark::Reproposed);
         Outcome {
@@ -299,7 +305,8 @@ impl World {
                 server,
                 tag,
                 request,
-            } => self.ask(server, tag, *request),
+                sent,
+            } => self.ask(server, tag, *request, sent),
             Event::Gone { server, tag } => {
                 if self.servers[server].process_ref().is_some() {
                     let last = self.checkers.history.applied();

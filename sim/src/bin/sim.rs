@@ -17,7 +17,7 @@ cargo sim [--for 45s | --cpu 45s] [--seeds N] [--from SEED] [--scenario NAME] [-
 cargo sim SEED --shrink [--scenario NAME] [--for 120s]
 cargo sim --replay FILE [--trace | --transcript | --shrink] [--json]
 cargo sim search [--ballots 2] [--commands 0] [--signs 0] [--crashes 1] [--lie reports|bases|signs] [--for 20s] [--whole] [--remember] [--json]
-cargo sim mutants [--only NAME] [--rotation COMMIT] [--cpu SECONDS] [--again] [--table]
+cargo sim mutants [--only NAME] [--unoptimized] [--cpu SECONDS] [--again] [--table]
 
 Without a seed: fresh ones for 60 s. Scenarios: ";
 
@@ -127,9 +127,10 @@ fn seconds(text: &str) -> Result<Duration, String> {
     number(text.strip_suffix('s').unwrap_or(text)).map(Duration::from_secs)
 }
 
-/// In a hunt one seed in so many runs a second time, in the scenario `work`. A turn of its own would
-/// give the seeds other scenarios, and the fixed seeds of `.ci/run` would miss rare marks.
-const WORK_EVERY: u64 = 32;
+/// In a hunt one seed in so many also runs the scenarios of [`EXTRA`]. Turns of their own would give
+/// the seeds other scenarios, and the fixed seeds of `.ci/run` would miss rare marks.
+const EXTRA_EVERY: u64 = 32;
+const EXTRA: [Scenario; 2] = [Scenario::Work, Scenario::LateRequests];
 
 /// The scenario of the `index`-th seed of a hunt: every other seed runs the swarm, the rest take
 /// turns.
@@ -137,7 +138,7 @@ fn scenario_of(index: u64) -> Scenario {
     let others = Scenario::ALL
         .iter()
         .map(|(_, scenario)| *scenario)
-        .filter(|scenario| !matches!(scenario, Scenario::Swarm | Scenario::Work));
+        .filter(|scenario| *scenario != Scenario::Swarm && !EXTRA.contains(scenario));
     let other = others.cycle().nth((index / 2) as usize);
     let other = other.unwrap_or(Scenario::Swarm);
     if index.is_multiple_of(2) {
@@ -214,8 +215,9 @@ fn hunt(options: &Options, totals: &mut Totals, commit: &str, began: Instant) {
         }
         let seed = hash64_after(base, &index.to_le_bytes());
         let scenario = options.scenario.unwrap_or_else(|| scenario_of(index));
-        let has_work = options.scenario.is_none() && (index + 1).is_multiple_of(WORK_EVERY);
-        for scenario in std::iter::once(scenario).chain(has_work.then_some(Scenario::Work)) {
+        let has_extra = options.scenario.is_none() && (index + 1).is_multiple_of(EXTRA_EVERY);
+        let extra = EXTRA.into_iter().filter(|_| has_extra);
+        for scenario in std::iter::once(scenario).chain(extra) {
             if let Some(failure) = totals.run(scenario, seed, Print::No) {
                 tell(failure, commit);
                 if !options.keep_going {

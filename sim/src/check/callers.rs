@@ -11,7 +11,7 @@ use tenure_core::node::output::Failure;
 
 /// What connects a command of the log with a request.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
-enum Name {
+pub(super) enum Name {
     Key(RequestId),
     Session(SessionId, u64),
     /// The holder's name, for a claim without a request key or session. Simulated clients use a new
@@ -20,6 +20,22 @@ enum Name {
 }
 
 impl Name {
+    pub(super) fn of_request(request: &Request) -> Option<Self> {
+        let holder = match &request.ask {
+            Ask::Acquire(acquire) => Some(&acquire.holder),
+            _ => None,
+        };
+        Self::new(request.client, holder)
+    }
+
+    pub(super) fn of_command(command: &Command) -> Option<Self> {
+        let holder = match &command.operation {
+            Operation::Acquire(acquire) => Some(&acquire.holder),
+            _ => None,
+        };
+        Self::new(command.client, holder)
+    }
+
     fn new(client: Client, holder: Option<&Bytes>) -> Option<Self> {
         match client {
             Client::Key(id) => Some(Self::Key(id)),
@@ -30,7 +46,7 @@ impl Name {
 }
 
 /// A server in one of its starts, and a request that it received.
-type Place = (NodeId, Boot, Name);
+pub(super) type Place = (NodeId, Boot, Name);
 
 /// The requests of clients, and the promises that servers made about them.
 #[derive(Debug, Default)]
@@ -50,11 +66,7 @@ pub struct Callers {
 impl Callers {
     /// A server received a request.
     pub fn on_asked(&mut self, (node, boot): (NodeId, Boot), tag: Tag, request: &Request) {
-        let holder = match &request.ask {
-            Ask::Acquire(acquire) => Some(&acquire.holder),
-            _ => None,
-        };
-        if let Some(name) = Name::new(request.client, holder) {
+        if let Some(name) = Name::of_request(request) {
             let place = (node, boot, name);
             *self.taken.entry(place.clone()).or_default() += 1;
             self.asked.insert(tag, place);
@@ -88,6 +100,8 @@ impl Callers {
             | Failure::DiskFull
             | Failure::NotReady(_)
             | Failure::NoQuorum
+            | Failure::Late { .. }
+            | Failure::Stalled
             | Failure::BadProof
             | Failure::Unauthenticated(_)
             | Failure::Forbidden(_)
@@ -113,12 +127,8 @@ impl Callers {
     /// A command took effect for the first time. Checks that the client was not told that nothing
     /// was changed.
     pub fn on_done(&mut self, command: &Command, errors: &mut Violations) {
-        let holder = match &command.operation {
-            Operation::Acquire(acquire) => Some(&acquire.holder),
-            _ => None,
-        };
         let CommandId { node, boot, .. } = command.command_id;
-        let Some(name) = Name::new(command.client, holder) else {
+        let Some(name) = Name::of_command(command) else {
             return;
         };
         let place = (node, boot, name);

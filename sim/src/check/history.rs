@@ -20,6 +20,7 @@ mod written;
 use super::Violations;
 use super::belief::Beliefs;
 use super::callers::Callers;
+use super::deadlines::Deadlines;
 use super::grants::Grants;
 use super::items::Items;
 use super::lateness::Lateness;
@@ -89,6 +90,8 @@ pub struct History {
     pub static_grants: StaticGrants,
     /// The requests, and what servers promised about them.
     pub callers: Callers,
+    /// The times by which requests must take effect.
+    pub deadlines: Deadlines,
     /// The holders over time, to check reads.
     pub reads: Reads,
     cards: written::Cards,
@@ -134,6 +137,7 @@ impl History {
             has_work: false,
             static_grants: StaticGrants::default(),
             callers: Callers::default(),
+            deadlines: Deadlines::default(),
             reads: Reads::default(),
             cards: written::Cards::default(),
             closed: closed::Closed::default(),
@@ -210,6 +214,7 @@ impl History {
         errors.check(self.stamp >= before, "agreed time never goes back", || {
             format!("{before:?} then {:?} at slot {slot}", self.stamp)
         });
+        self.deadlines.on_entry(self.stamp);
         if entry.kind() == EntryKind::Stop {
             self.configured = ChangeId::new(slot.get());
         }
@@ -351,9 +356,15 @@ impl History {
             let place = (command.zone, fence);
             self.locks.on_released(place, (false, 0), true, errors);
             self.lateness.on_ended(place);
-        } else if let Answer::Renewed { fence, ttl_ms, .. } = answer {
-            let place = (command.zone, *fence);
-            self.lateness.on_promised(place, *ttl_ms, errors);
+        } else if let Answer::Renewed {
+            fence,
+            ttl_ms,
+            remaining_ms,
+            ..
+        } = *answer
+        {
+            let (place, left_ms) = ((command.zone, fence), remaining_ms.unwrap_or(ttl_ms));
+            self.lateness.on_promised(place, left_ms, errors);
         }
     }
 

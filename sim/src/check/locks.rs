@@ -1,6 +1,7 @@
 //! The holders of each lock, computed from the log alone: a second, simple record of grants, in agreed time.
 
 mod convert;
+mod renewals;
 mod sessions;
 
 pub use convert::converted;
@@ -25,6 +26,8 @@ pub struct Live {
     pub session: Option<SessionId>,
     /// When the grant ends, if it has an end of its own.
     deadline: Option<ClusterTime>,
+    /// How often the lease was renewed under this fence.
+    renewals: u32,
     /// How often the session entered the grant; zero if it is not re-entrant.
     pub entered: u32,
     /// The lock delay of the grant.
@@ -99,6 +102,10 @@ pub struct Locks {
     pub granted: u64,
     /// The number of leases that expired.
     pub expired: u64,
+    /// The number of renewals that moved the end of a lease earlier.
+    pub shortened: u64,
+    /// The number of renewals that asked for an earlier end, but came too late for that.
+    pub kept: u64,
     /// How often two clients held a lock at once.
     pub shared: u64,
 }
@@ -297,6 +304,7 @@ impl Locks {
             parts: grant.parts.clone(),
             session: grant.session,
             deadline,
+            renewals: 0,
             entered: grant.entered,
             delay_ms: grant.delay_ms,
             last: None,
@@ -329,43 +337,9 @@ impl Locks {
         stamp: ClusterTime,
         errors: &mut Violations,
     ) {
-        let zone = command.zone;
         match answer {
-            Answer::Renewed {
-                fence,
-                ttl_ms,
-                revoked_ms,
-                remaining_ms,
-                ..
-            } => {
-                let live = self.live.get_mut(&(zone, *fence));
-                errors.check(live.is_some(), "only what stands is renewed", || {
-                    format!("fence {fence}")
-                });
-                if let Some(live) = live {
-                    let (grace, before) = (self.grace, self.before);
-                    let is_alive = live.deadline.is_none_or(|at| grace.end(at) > before);
-                    errors.check(is_alive, "what has ended is not renewed", || {
-                        format!("fence {fence}, {live:?}, renewed after {before:?}")
-                    });
-                    let end = after_ms(stamp, *ttl_ms);
-                    let is_within = live.last.is_none_or(|last| end <= last.max(stamp));
-                    errors.check(
-                        is_within,
-                        "no renewal moves the end of a revoked grant",
-                        || format!("fence {fence}, {live:?}, renewed to {end:?}"),
-                    );
-                    // A renewal shortens a lease only if its server knew the present end (rule 50),
-                    // and never a revoked one: the end that the operator set is in `last`.
-                    let knew = command
-                        .validity
-                        .follows
-                        .is_none_or(|end| Some(end) == live.deadline);
-                    let kept = live
-                        .deadline
-                        .filter(|_| revoked_ms.is_some() || remaining_ms.is_some() || !knew);
-                    live.deadline = kept.max(Some(end));
-                }
+            Answer::Renewed { fence, ttl_ms, .. } => {
+                self.on_renewed(command, (*fence, *ttl_ms), stamp, errors);
             }
             Answer::SessionOpened { session, ttl_ms } => {
                 // A repeated answer prolongs nothing.

@@ -46,6 +46,7 @@ impl Client {
                 slot,
                 ..
             } => {
+                self.last_slot = self.last_slot.max(*slot);
                 self.note_order(attempt.op, *slot, scene);
                 self.decided(attempt.op, answer, (*token, *slot), scene);
             }
@@ -161,7 +162,9 @@ impl Client {
         };
         // If the client believed in the grant when it asked and still does, the grant held in
         // between.
-        let held = |held: &super::Held| held.fence == verdict.fence && !held.releasing;
+        let held = |held: &super::Held| {
+            held.fence == verdict.fence && held.until > local && !held.releasing
+        };
         let is_taken = checkers.beliefs.is_taken(ZONE, verdict.fence);
         errors.check(
             *until <= local || !self.held.iter().any(held) || is_taken,
@@ -208,11 +211,12 @@ impl Client {
                     None => errors.broken("a grant has its token", grant.fence.to_string()),
                 }
             }
-            Answer::Renewed { fence, ttl_ms, .. } => {
-                scene.marks.hit(Mark::Renewed);
-                let until = op.first_sent.saturating_add(belief_ns(*ttl_ms));
-                self.extend(*fence, (until, slot), scene);
-            }
+            Answer::Renewed {
+                fence,
+                ttl_ms,
+                renewal,
+                ..
+            } => self.renewed((*fence, *ttl_ms, *renewal), (op.first_sent, slot), scene),
             Answer::Released { entered: 1.., .. } => {}
             Answer::Released { fence, already, .. } => {
                 let mark = [Mark::Released, Mark::ReleasedAlready][usize::from(*already)];
@@ -294,7 +298,12 @@ impl Client {
         }
     }
 
-    fn extend(&mut self, fence: Fence, (until, slot): (u64, Slot), scene: &mut Scene<'_>) {
+    pub(super) fn extend(
+        &mut self,
+        fence: Fence,
+        (until, slot): (u64, Slot),
+        scene: &mut Scene<'_>,
+    ) {
         let until_true = self.believed(scene, until);
         if let Some(held) = self.held.iter_mut().find(|held| held.fence == fence)
             && !held.releasing
@@ -546,6 +555,8 @@ impl Client {
                     why: Why::Retry { op: id, attempts },
                 });
             }
+            Failure::Late { slot } => return self.on_late(id, *slot, scene),
+            Failure::Stalled => scene.marks.hit(Mark::AnsweredStalled),
             Failure::NoQuorum => scene.marks.hit(Mark::AnsweredNoQuorum),
             Failure::Unknown => scene.marks.hit(Mark::AnsweredUnknown),
         }

@@ -514,6 +514,9 @@ impl Client {
             request,
         };
         let (server, patience) = (self.home, self.rand.exponential(self.knobs.patience));
+        let Some(timing) = self.ops.get(&id).map(|op| self.timing(op)) else {
+            return;
+        };
         let Some(op) = self.ops.get_mut(&id) else {
             return;
         };
@@ -524,6 +527,7 @@ impl Client {
         let most = PATIENCE_MAX - self.rand.range(0, PATIENCE_MAX / 2);
         let pause = pause.min(most);
         let attempts = op.sent;
+        op.request.timing = timing;
         scene.acts.push(Act::Ask {
             server,
             tag,

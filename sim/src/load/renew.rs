@@ -3,7 +3,7 @@
 use super::op::Doing;
 use super::{Act, Client, Held, Scene, Why, ZONE, belief_ns};
 use crate::marks::Mark;
-use tenure_core::ids::Fence;
+use tenure_core::ids::{Fence, Slot};
 use tenure_core::machine::command::Life;
 use tenure_core::node::input::Ask;
 
@@ -34,6 +34,24 @@ impl Client {
         });
     }
 
+    /// A renewal that was sent at `sent` was answered.
+    pub(super) fn renewed(
+        &mut self,
+        (fence, ttl_ms, number): (Fence, u64, Option<u32>),
+        (sent, slot): (u64, Slot),
+        scene: &mut Scene<'_>,
+    ) {
+        scene.marks.hit(Mark::Renewed);
+        let Some(held) = self.held.iter_mut().find(|held| held.fence == fence) else {
+            return;
+        };
+        held.renewal = held.renewal.max(number.unwrap_or(0));
+        if held.ttl_asked <= sent {
+            let until = sent.saturating_add(belief_ns(ttl_ms));
+            self.extend(fence, (until, slot), scene);
+        }
+    }
+
     /// A new time to live. A shorter one may take effect as soon as the client asks, so the client
     /// believes in the grant no longer than that.
     fn another_ttl(&mut self, fence: Fence, had_ms: u64, scene: &mut Scene<'_>) -> Option<u64> {
@@ -44,12 +62,14 @@ impl Client {
         let ttl_ms = self.rand.log_uniform(low, high);
         let mark = [Mark::RenewedForLonger, Mark::RenewedForLess][usize::from(ttl_ms < had_ms)];
         scene.marks.hit(mark);
-        let until = self.local(scene.now).saturating_add(belief_ns(ttl_ms));
+        let local = self.local(scene.now);
+        let until = local.saturating_add(belief_ns(ttl_ms));
         let until_true = self.believed(scene, until);
         let is_it = |held: &&mut Held| held.fence == fence;
         if let Some(held) = self.held.iter_mut().find(is_it) {
             held.life = Life::Lease { ttl_ms };
             held.until = held.until.min(until);
+            held.ttl_asked = local;
         }
         let beliefs = &mut scene.checkers.beliefs;
         beliefs.on_shortened((ZONE, fence), until_true);

@@ -31,7 +31,9 @@ impl Plan {
     /// Draws the lists that the options ask for.
     pub(super) fn draw_lists(&mut self, seed: u64) {
         self.faults = draw_faults(&self.nemesis, self.safety, seed);
-        self.add_closings(seed);
+        let (closes, holds) = (self.nemesis.closes_every, self.nemesis.holds_every);
+        self.add_faults(Fault::CloseZone, closes, Rand::stream(seed, "closings"));
+        self.add_faults(Fault::HoldRequests, holds, Rand::stream(seed, "holds"));
         let mut takers = Rand::stream(seed, "takers");
         if self.load.force_ppm > 0 {
             let often = takers.log_uniform(500, 30_000);
@@ -51,15 +53,13 @@ impl Plan {
         self.wishes = (0..self.load.clients).map(wishes).collect();
     }
 
-    /// Draws when the zone is closed. It has its own stream, so the other faults stay the same.
-    fn add_closings(&mut self, seed: u64) {
-        let Some(every) = self.nemesis.closes_every else {
+    /// Draws the times of one kind of fault from its own stream, so the other faults stay the same.
+    fn add_faults(&mut self, trouble: Fault, every: Option<Nanos>, mut rand: Rand) {
+        let Some(every) = every else {
             return;
         };
-        let mut rand = Rand::stream(seed, "closings");
         let mut at = 500 * MS + rand.exponential(every);
         while at < self.safety {
-            let trouble = Fault::CloseZone;
             self.faults.push(PlannedFault { at, trouble });
             at += MS + rand.exponential(every);
         }

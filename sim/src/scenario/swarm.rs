@@ -114,6 +114,15 @@ impl Plan {
         }
     }
 
+    /// In some seeds requests are held back, and leases are renewed for other times.
+    pub(super) fn hold_requests(&mut self, seed: u64) {
+        let mut rand = Rand::stream(seed, "held requests");
+        if rand.chance(150_000) {
+            self.nemesis.holds_every = Some(rand.log_uniform(SECOND, 6 * SECOND));
+            self.load.renew_ppm = rand.range(0, 600_000);
+        }
+    }
+
     fn swarm_host(&mut self, rand: &mut Rand) {
         self.host.sync_mean = rand.log_uniform(20_000, 20 * MS);
         if rand.chance(300_000) {

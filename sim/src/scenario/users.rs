@@ -70,6 +70,30 @@ impl Plan {
         load.vanish_ppm = 400_000;
         load.renew_ppm = 300_000;
     }
+
+    /// Clients keep their leases for long and renew them for other times, push items and change
+    /// limits, while their requests wait in balancers and at paused servers.
+    pub(super) fn late_requests(&mut self, rand: &mut Rand) {
+        let troubles = [
+            (Fault::HoldRequests, 12),
+            (Fault::HoldRequestsLong, 3),
+            (Fault::PauseLong, 2),
+            (Fault::Pause, 3),
+            (Fault::CrashLeader, 1),
+        ];
+        self.trouble(3 * SECOND, &troubles);
+        self.safety = 160 * SECOND;
+        self.host.limits.queue_items = Some(rand.range(4, 16) as usize);
+        let load = &mut self.load;
+        load.clients = 6;
+        load.keys = rand.range(3, 8) as usize;
+        load.think = SECOND;
+        load.hold = 4 * SECOND;
+        load.patience = 300 * MS;
+        load.renew_ppm = 600_000;
+        load.work_ppm = 400_000;
+    }
+
     /// An operator gives and removes rights, while some servers are disconnected and learn of it
     /// late.
     pub(super) fn rights(&mut self, rand: &mut Rand) {

@@ -2,6 +2,7 @@
 
 use super::event::Event;
 use super::{Phase, World};
+use crate::Nanos;
 use crate::load::{Act, Client, Scene};
 use crate::marks::Mark;
 use crate::scenario::SECOND;
@@ -37,27 +38,29 @@ impl World {
             Act::Ask {
                 server,
                 tag,
-                request,
+                mut request,
             } => {
-                let (server, at) = (self.reachable(server), self.now + travel);
-                self.asked.insert(tag, (server, at));
+                let (server, sent) = (self.reachable(server), self.now);
+                let (at, gone_at) = self.arrival(server, &mut request, sent + travel);
+                self.asked.insert(tag, (server, gone_at));
                 self.queue.push(
                     at,
                     Event::Ask {
                         server,
                         tag,
                         request,
+                        sent,
                     },
                 );
             }
             Act::HangUp { server, tag } => {
-                let (server, asked_at) = self.asked.remove(&tag).unwrap_or((server, 0));
-                let at = (self.now + travel).max(asked_at + 1);
+                let (server, gone_at) = self.asked.remove(&tag).unwrap_or((server, 0));
+                let at = (self.now + travel).max(gone_at);
                 self.queue.push(at, Event::Gone { server, tag });
             }
             Act::Close { server, conn } => {
-                self.queue
-                    .push(self.now + travel, Event::Closed { server, conn });
+                let at = (self.now + travel).max(self.holds.end(server) + 1);
+                self.queue.push(at, Event::Closed { server, conn });
             }
             Act::Wake { at, why } => {
                 let life = self.clients[client].life();
@@ -79,11 +82,19 @@ impl World {
     }
 
     /// A request arrives at a server. It is lost if the server does not run.
-    pub(super) fn ask(&mut self, server: usize, tag: Tag, request: Request) {
+    pub(super) fn ask(&mut self, server: usize, tag: Tag, mut request: Request, sent: Nanos) {
         if let Some(process) = self.servers[server].process_ref() {
             let place = (node_id(server), process.boot);
-            let callers = &mut self.checkers.history.callers;
-            callers.on_asked(place, tag, &request);
+            let is_abandoned = self.now > sent + SECOND && !self.asked.contains_key(&tag);
+            self.marks.sometimes(is_abandoned, Mark::AbandonedArrives);
+            let history = &mut self.checkers.history;
+            history.callers.on_asked(place, tag, &request);
+            let has_waited_here = request.timing.arrived.is_some();
+            let times = (sent, if has_waited_here { sent } else { self.now });
+            history.deadlines.on_asked(place, &request, times);
+            if !has_waited_here {
+                request.timing.arrived = Some(self.servers[server].clock.read(self.now));
+            }
             self.tell(server, Input::Request { tag, request });
         }
     }

@@ -39,6 +39,8 @@ pub(super) enum Event {
         server: usize,
         tag: Tag,
         request: Box<Request>,
+        /// When the client sent it.
+        sent: Nanos,
     },
     /// A server learns that a client no longer waits for a request.
     Gone { server: usize, tag: Tag },

@@ -70,6 +70,9 @@ impl World {
                 self.pause(leader, nap);
             }
             Fault::PauseAll => self.all(|world, index| world.pause(index, stall)),
+            Fault::PauseLong | Fault::HoldRequests | Fault::HoldRequestsLong => {
+                self.hold_back(trouble, any);
+            }
             Fault::SlowCpu => {
                 self.marks.hit(Mark::SlowCpu);
                 self.servers[any].slow_cpu_until = self.now + stall;
@@ -420,6 +423,9 @@ const fn trouble_name(trouble: Fault) -> &'static str {
         Fault::Pause => "pause",
         Fault::PauseLeader => "pause leader",
         Fault::PauseAll => "pause all",
+        Fault::PauseLong => "pause for minutes",
+        Fault::HoldRequests => "requests are held back",
+        Fault::HoldRequestsLong => "requests are held back for minutes",
         Fault::RestartLoop => "crashes in a loop",
         Fault::SlowCpu => "slow processor",
         Fault::SlowDisk => "slow disk",

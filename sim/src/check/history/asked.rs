@@ -17,6 +17,7 @@ impl History {
         };
         if did_something {
             self.callers.on_done(case.command, errors);
+            self.deadlines.on_done(case.command, case.stamp, errors);
         }
     }
 }

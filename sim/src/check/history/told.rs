@@ -90,6 +90,7 @@ impl History {
 
     /// A leader proposes at agreed time `stamp`, which must not be ahead of true time.
     pub fn on_stamp(&mut self, stamp: ClusterTime, errors: &mut Violations) {
+        self.deadlines.on_proposed(stamp, errors.now);
         let drift_ppm = DRIFT_PPM_MAX.unsigned_abs();
         let (began, base) = *self.first.get_or_insert((errors.now, stamp));
         let elapsed = errors.now - began;

@@ -1,0 +1,44 @@
+//! Renewals. The end of a lease moves earlier only by one that names the renewal before it.
+
+use super::{Locks, Violations, after_ms};
+use tenure_core::ids::Fence;
+use tenure_core::machine::command::{Command, Operation};
+use tenure_core::time::ClusterTime;
+
+impl Locks {
+    /// A grant got `ttl_ms` from now on: by a renewal, or because no client has heard of it.
+    pub(super) fn on_renewed(
+        &mut self,
+        command: &Command,
+        (fence, ttl_ms): (Fence, u64),
+        stamp: ClusterTime,
+        errors: &mut Violations,
+    ) {
+        let Some(live) = self.live.get_mut(&(command.zone, fence)) else {
+            errors.broken("only what stands is renewed", format!("fence {fence}"));
+            return;
+        };
+        let (grace, before) = (self.grace, self.before);
+        let is_alive = live.deadline.is_none_or(|at| grace.end(at) > before);
+        errors.check(is_alive, "what has ended is not renewed", || {
+            format!("fence {fence}, {live:?}, renewed after {before:?}")
+        });
+        let end = after_ms(stamp, ttl_ms);
+        let is_within = live.last.is_none_or(|last| end <= last.max(stamp));
+        errors.check(
+            is_within,
+            "no renewal moves the end of a revoked grant",
+            || format!("fence {fence}, {live:?}, renewed to {end:?}"),
+        );
+        let Operation::Renew { ttl_ms: new, .. } = command.operation else {
+            live.deadline = Some(end);
+            return;
+        };
+        let is_next = new.is_some() && command.validity.renewal == Some(live.renewals);
+        live.renewals += 1;
+        let asks_for_less = new.is_some() && Some(end) < live.deadline;
+        self.shortened += u64::from(asks_for_less && is_next);
+        self.kept += u64::from(asks_for_less && !is_next);
+        live.deadline = live.deadline.filter(|_| !is_next).max(Some(end));
+    }
+}
