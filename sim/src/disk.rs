@@ -36,6 +36,9 @@ impl File {
     }
 
     fn store(&mut self, range: std::ops::Range<usize>, bytes: &[u8]) {
+        if self.durable.len() == range.start {
+            return self.durable.extend_from_slice(bytes); // zeros first would slow down every run
+        }
         if self.durable.len() < range.end {
             self.durable.resize(range.end, 0);
         }
