@@ -195,11 +195,19 @@ fn every_example_with_the_command_line_runs() {
         let mut ran = BTreeSet::from([Shell::new().follow("ci$ tenure login")]);
         // `operating` is last, because its servers are children of a process and end after it.
         for story in [
-            security, rotation, backup, growing, limits, queues, operating,
+            security,
+            loopback_keys,
+            rotation,
+            backup,
+            growing,
+            limits,
+            queues,
+            operating,
         ] {
             ran.extend(story(&mut Shell::new()));
         }
         let mut others = blocks();
+        others.retain(|block| !block.contains("$ kubectl ")); // `tests/packaging` runs these
         others.retain(|block| !commands(block).is_empty() && !ran.contains(block));
         assert!(others.is_empty(), "no test runs {others:#?}");
     });
@@ -216,6 +224,10 @@ fn security(shell: &mut Shell) -> Vec<String> {
     shell.set("--max-locks 100", "--max-locks 100 --root data");
     ran.extend(["$ tenure user allow ci", "allow 'dfs+*'"].map(|with| shell.follow(with)));
     ran
+}
+
+fn loopback_keys(shell: &mut Shell) -> Vec<String> {
+    vec![shell.follow("--require-keys")]
 }
 
 fn rotation(shell: &mut Shell) -> Vec<String> {
