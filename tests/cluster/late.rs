@@ -90,11 +90,25 @@ fn requests_that_were_held_for_ten_seconds_take_no_effect() {
         let sent = http.say("POST", "/v1/queues/mails/items?data=letter", &[], "");
         sent.expect("the kernel takes it");
     }
+    // This change begins with a query, which the server answers only after it has caught up.
+    let mut config = Http::connect(members.http(paused), PATIENCE).expect("the kernel accepts");
+    let sent = config.say("PATCH", "/v1/config?members_min=2", &[], "");
+    sent.expect("the kernel takes it");
+    queued.push(config);
     let claim = acquire("a", Mode::Exclusive, Life::Static, Duration::ZERO, "ann");
     let sent = native.say(RequestId::new(1), &Client::None, &claim);
     sent.expect("the kernel takes it");
     outlast_requests(server);
+    let others = [leader, paused % 3 + 1];
+    for other in others {
+        members.signal(other, Signal::STOP);
+    }
     members.signal(paused, Signal::CONT);
+    // The server must have run for longer than it remembers its pause. No event shows that.
+    thread::sleep(Duration::from_millis(1_500));
+    for other in others {
+        members.signal(other, Signal::CONT);
+    }
     for http in &mut queued {
         let answer = http.hear(Instant::now() + PATIENCE).expect("it answers");
         assert_eq!(answer.json()["code"], "no-quorum", "{answer:?}");
@@ -105,7 +119,13 @@ fn requests_that_were_held_for_ten_seconds_take_no_effect() {
         "{answer:?}"
     );
 
-    // No server can tell how long a proxy held a request, so the request says when it was sent.
+    let leader = members.leader(PATIENCE);
+    requests_that_a_proxy_held_are_refused(&members, leader);
+}
+
+/// No server can tell how long a proxy held a request, so the request says when it was sent.
+fn requests_that_a_proxy_held_are_refused(members: &Members, leader: usize) {
+    let server = members.http(leader);
     let held = held_push(members.client(leader));
     let path = "/v1/queues/mails/items?data=letter";
     let refusal = ask(server, "POST", path, &[("Sent-After", "0")]);

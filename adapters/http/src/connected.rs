@@ -71,6 +71,7 @@ pub(crate) async fn acquire(
 
 /// Renews the lock until it is lost, or may soon be, or until its client disconnects.
 async fn hold(context: Context, proof: Proof, lines: mpsc::Sender<Bytes>) {
+    let context = context.without_arrival();
     // The answer may have been delayed, so only the first renewal shows how long the lock lasts.
     let mut until = clock::now().plus(TTL / 3);
     let mut since = None;

@@ -33,6 +33,7 @@ use tenure_core::machine::key::Key;
 use tenure_core::node::input::{Ask, Query, Request, Timing};
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::query::ItemView;
+use tenure_core::time::HostTime;
 use tenure_core::token::{Bound, Token, TokenText};
 use tenure_core::values;
 use tenure_host::Published;
@@ -91,6 +92,8 @@ pub(crate) struct Context {
     explains: bool,
     /// The key and the signature of a claim that is signed.
     claimant: Option<Box<Bound>>,
+    /// When the request arrived. The time for a change counts from here, also after a query.
+    arrived: Option<HostTime>,
     /// The number of the renewal that a renewal follows.
     follows: Option<u32>,
 }
@@ -111,6 +114,7 @@ impl Context {
             Some(InZone::Unknown(name)) => (NO_ZONE, Some(Arc::clone(name))),
         };
         Ok(Self {
+            arrived: Some(state.gateway.earliest_arrival()),
             state,
             name,
             key,
@@ -256,6 +260,12 @@ impl Context {
         Self { claimant, ..self }
     }
 
+    /// The context for the renewals that this server makes for as long as the client is connected.
+    pub(crate) fn without_arrival(self) -> Self {
+        let arrived = None;
+        Self { arrived, ..self }
+    }
+
     /// The context of a renewal that follows the one with this number.
     pub(crate) fn following(self, follows: Option<u32>) -> Self {
         Self { follows, ..self }
@@ -309,7 +319,7 @@ impl Context {
             from: self.from(),
             claimant: self.claimant.clone(),
             timing: Timing {
-                arrived: None,
+                arrived: self.arrived,
                 sent_after: sent_after(self.headers())?,
                 follows: self.follows,
             },

@@ -131,9 +131,13 @@ impl Gateway {
         Ok((gateway, sorting))
     }
 
+    /// The earliest time at which a request that this thread reads at the moment may have arrived.
+    pub(crate) fn earliest_arrival(&self) -> HostTime {
+        self.arrivals.earliest()
+    }
+
     /// Sends a request to the node.
-    pub(crate) fn call(&self, mut request: Request) -> Result<Call<'_>, Full> {
-        request.timing.arrived = Some(self.arrivals.earliest());
+    pub(crate) fn call(&self, request: Request) -> Result<Call<'_>, Full> {
         let mut call = self.new_call(&request);
         let may_take_long = matches!(
             request.ask.inner(),

@@ -122,7 +122,7 @@ places! {
     "Idempotency-Key", Text(255), "deploy-4711",
         "Identifies the request: a retry with the same key within 60 s, at any server, is never executed twice.";
     "Sent-After", Digits, "4711",
-        "The `Lock-Index` of the last answer that the client has, or 0. The request takes effect within 10 s of being sent, or is refused as `late`.";
+        "The `Lock-Index` of the last answer that the client has, or 0. The request takes effect within 10 s of agreed time after it was sent, or is refused as `late`.";
     "If-Match", Pattern("^\"?[0-9]+\"?$"), r#""17""#,
         "Execute the request only if this is still the `ETag`: the fence of the grant, or the last change of the configuration.";
     "Last-Event-ID", Text(64), "4711.1", "The position after which a stream of events continues. Browsers send it automatically.";
