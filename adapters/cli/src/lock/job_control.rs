@@ -28,6 +28,10 @@ impl Job {
         process.group() == self.wrapper.group()
     }
 
+    pub(super) fn signal_wrapper(&self, signal: Signal) {
+        self.wrapper.signal(signal);
+    }
+
     pub(super) fn is_suspended(&self) -> bool {
         self.wrapper.is_suspended()
     }

@@ -100,13 +100,14 @@ impl SignalMatcher {
         }
     }
 
-    /// Forgets the signals that only the supervisor received. Each would make a later signal count
-    /// as sent to the group, and the command would never get that one.
-    pub(super) fn on_flushed(&mut self, number: u64) {
-        if number == self.last_flush {
-            let is_reported = |signal: &i32| self.reported.iter().any(|(it, _)| it == signal);
-            self.received.retain(is_reported);
+    /// Removes and returns the signals that only the supervisor received. Each would make a later
+    /// signal count as sent to the group, and the command would never get that one.
+    pub(super) fn on_flushed(&mut self, number: u64) -> Vec<i32> {
+        if number != self.last_flush {
+            return Vec::new();
         }
+        let is_alone = |signal: &i32| self.reported.iter().all(|(it, _)| it != signal);
+        self.received.extract_if(.., is_alone).collect()
     }
 
     /// When to call [`Self::pop`].
@@ -149,7 +150,7 @@ mod tests {
     fn a_signal_to_the_supervisor_alone_does_not_swallow_a_later_one() {
         let mut matcher = SignalMatcher::default();
         let flush = matcher.on_received(USR1);
-        matcher.on_flushed(flush);
+        assert_eq!(matcher.on_flushed(flush), [USR1]);
         assert!(!reached_group(&mut matcher, USR1));
     }
 

@@ -353,7 +353,7 @@ impl Supervisor {
                         self.start_stop_timeout(signal);
                         return Event::SignalArrived(signal);
                     }
-                    Some(FromWrapper::Flushed(number)) => self.matcher.on_flushed(number),
+                    Some(FromWrapper::Flushed(number)) => self.on_flushed(number),
                     Some(FromWrapper::Setup(_)) | None => self.on_abandoned(),
                 },
                 message = self.keeper.recv(), if !self.is_abandoned => match message {
@@ -378,6 +378,20 @@ impl Supervisor {
         self.start_stop_timeout(signal);
         if signal == Signal::TERM.as_raw() {
             self.terminated = self.terminated.max(Terminated::ProcessGroup);
+        }
+    }
+
+    /// A signal to this process alone, as by `kill $PPID` in the command, is meant for the wrapper.
+    fn on_flushed(&mut self, number: u64) {
+        let alone = self.matcher.on_flushed(number).into_iter();
+        for signal in alone.filter_map(Signal::from_raw) {
+            if signal == Signal::TERM && self.terminated == Terminated::ProcessGroup {
+                self.terminated = Terminated::None;
+            }
+            // The keeper sends SIGCONT to this process alone.
+            if signal != Signal::CONT {
+                self.job.signal_wrapper(signal);
+            }
         }
     }
 

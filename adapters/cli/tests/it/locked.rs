@@ -101,6 +101,15 @@ fn unusual_signals_reach_the_command() {
     }
 }
 
+#[test]
+fn a_signal_to_the_parent_of_the_command_reaches_the_command() {
+    let service = Service::start();
+    let script = format!("trap 'echo TERM; exit' TERM; kill $PPID; {LOOP}");
+    let mut locked =
+        Running::run(&mut service.command(&["lock", "job", "--", "sh", "-c", &script]));
+    assert_eq!(locked.lines_until("TERM"), ["TERM"]);
+}
+
 /// A command that was asked to end may take any time, as long as it holds the lock.
 #[test]
 fn a_command_that_ends_slowly_is_killed_when_its_lock_is_lost_or_its_caller_says_so() {
