@@ -11,7 +11,7 @@ use crate::web::{self, Ask};
 use serde_json::Value;
 use std::time::Duration;
 use tenure_core::time::HostTime;
-use tenure_core::values::{Invitation, Span};
+use tenure_core::values::{Address, Invitation, Span};
 use tenure_rt::clock;
 use tenure_server::ask::text_at;
 
@@ -112,8 +112,11 @@ async fn print_invitation(secret: &str, service: &Service) -> Result<(), Exit> {
     };
     let at = web::addresses(service).await?;
     let at = at.first().map_or("HOST:7600", String::as_str);
+    // On loopback a server without this flag lets every local program do everything.
+    let is_loopback = Address::parse(at).is_ok_and(|at| at.is_loopback());
+    let flag = if is_loopback { " --require-keys" } else { "" };
     print::line(format!(
-        "tenure serve --join {at} --invite {invitation} --data DIR --listen HOST:7600"
+        "tenure serve --join {at} --invite {invitation} --data DIR --listen HOST:7600{flag}"
     ))
 }
 

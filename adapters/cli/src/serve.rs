@@ -127,7 +127,7 @@ fn settings(serve: &Serve) -> Result<(Settings, Option<String>), Exit> {
 fn token_key(serve: &Serve, data: &Path, origin: &ClusterSource) -> Result<TokenKey, Exit> {
     match (&serve.token_key, origin) {
         (Some(file), _) => Ok(TokenKey::Shared(file.clone())),
-        (None, ClusterSource::Join(join)) if join.needs_key(data) => {
+        (None, ClusterSource::Join(join)) if join.needs_key(data, serve.require_keys) => {
             let what = "--join needs --token-key FILE: copy this file from another member";
             Err(Exit::usage(what))
         }

@@ -331,7 +331,9 @@ impl SettingsFile {
                 return Err(message.into());
             }
             // The server that founded the cluster made its key itself.
-            (None, ClusterSource::Join(join)) if join.needs_key(&data) => {
+            (None, ClusterSource::Join(join))
+                if join.needs_key(&data, self.require_keys == Some(true)) =>
+            {
                 return Err(JoinError::NoKey.to_string());
             }
             (None, _) => TokenKey::own(&data),

@@ -252,3 +252,18 @@ fn an_operator_finds_a_single_server_that_has_moved_by_its_file() {
     let mut set = server.tenure(&["member", "set", "1", &http, "--root", "tenure.toml"]);
     assert_done(&run(set.env_remove("TENURE_ENDPOINTS")));
 }
+
+#[test]
+fn a_server_that_joins_by_the_printed_line_requires_keys_too() {
+    let first = Server::start("require_keys = true", |_| {});
+    let at = SocketAddr::new(first.host, 7610);
+    let line = first.operate(&["member", "invite"]);
+    let line = line.replace("HOST:7600", &at.to_string());
+    let line = line.replace("--data DIR", "--data second");
+    let words: Vec<&str> = line.split(' ').skip(1).collect();
+    let second = Process::start(first.tenure(&words).env("TENURE_LOG", "info"));
+    let follows = |line: &str| line.contains("this server follows").then_some(());
+    second.line(PATIENCE, "it joins", follows);
+    let answer = ask(at, "GET", "/v1/me", None);
+    assert_eq!(answer.status, 401, "{answer:?}");
+}

@@ -50,11 +50,12 @@ pub struct Join {
 impl Join {
     /// Whether a server with this data directory needs the cluster's token key from elsewhere.
     /// Without TLS the answer to an invitation does not contain the key.
-    pub fn needs_key(&self, data: &Path) -> bool {
+    pub fn needs_key(&self, data: &Path, requires_keys: bool) -> bool {
         let mut addresses = self.addresses.iter().flat_map(|at| Address::parse(at));
         // A server that has joined had a key, which may be in another place.
         let has_joined = data.join("superblock").exists();
-        !key::in_data(data).exists() && (has_joined || addresses.all(|at| at.is_loopback()))
+        let is_plain = !requires_keys && addresses.all(|at| at.is_loopback());
+        !key::in_data(data).exists() && (has_joined || is_plain)
     }
 }
 
