@@ -68,6 +68,24 @@ fn a_server_with_data_refuses_the_invitation_of_another_cluster() {
 }
 
 #[test]
+fn an_old_server_stops_when_the_restored_cluster_answers_at_its_address_to_join() {
+    let (mut old, mut restored) = old_and_restored();
+    old.kill(2);
+    restored.kill(1);
+    let join = format!("[join]\naddresses = [\"{}\"]\n", restored.http(1));
+    fs::write(old.config_file(2), old.listening(2) + &join).expect("it can be written");
+    old.start(2);
+    let follows = |line: &str| line.contains("this server follows").then_some(());
+    old.process(2).line(PATIENCE, "it serves", follows);
+    restored.start(1);
+    let (code, output) = old.ended(2);
+    assert_eq!(code, Some(78), "{output}");
+    let file = old.config_file(2).display().to_string();
+    let (_, found) = run(&["doctor", "--config", &file]);
+    assert!(found.contains("a restored one has replaced"), "{found}");
+}
+
+#[test]
 fn old_servers_that_meet_the_restored_cluster_stop_for_good() {
     let mut members = Members::new(3);
     members.start_all();

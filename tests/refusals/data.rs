@@ -196,17 +196,6 @@ fn a_backup_from_a_data_directory_changes_nothing_in_it() {
 }
 
 #[test]
-fn a_start_says_if_it_cannot_check_the_end_of_the_log() {
-    let (mut server, warning) = (founded(), "log-end is missing");
-    assert!(!server.output().contains(warning));
-    server.kill(1);
-    fs::remove_file(server.data(1).join("log-end")).expect("it is there");
-    start(&mut server, &[]).expect("it starts");
-    let found = |line: &str| line.contains(warning).then_some(());
-    server.process(1).line(PATIENCE, warning, found);
-}
-
-#[test]
 fn the_advice_for_a_log_without_its_end_leads_to_higher_fences() {
     let mut server = founded();
     let (data, segment) = (server.data(1), server.data(1).join("wal/00000001.seg"));

@@ -1,7 +1,7 @@
 //! Restores the state from the data directory: the newest snapshot, and the log after it.
 
 use crate::server::StartError;
-use crate::{members_file, modes};
+use crate::{first, members_file, modes};
 use std::path::Path;
 use tenure_core::config::Shared;
 use tenure_core::ids::{Ballot, Seed};
@@ -25,6 +25,7 @@ pub(crate) fn open(dir: &Path, owner: Owner, seed: Seed) -> Result<Opened, Start
     let mut opening = Opening::begin(dir, owner, options)?;
     let newest = opening.newest().map(tracing::field::display);
     tracing::info!(newest, "the data directory is being opened");
+    check_has_log_end(dir, &opening)?;
     // Version 0.1 makes neither file at its first start, and this one makes `peers` first.
     let has_peers = opening.knows_log_end();
     members_file::open_peers(dir, opening.superblock().identity, has_peers)?;
@@ -68,10 +69,21 @@ pub fn check_data(dir: &Path) -> Result<bool, StartError> {
         Err(DiskError::NotFormatted(_)) => return Ok(false),
         opening => opening?,
     };
+    first::check_not_superseded(dir)?;
+    check_has_log_end(dir, &opening)?;
     members_file::load_peers(dir, opening.superblock().identity, opening.knows_log_end())?;
     opening.read_snapshot(|_| Ok(()))?;
     opening.finish_reading()?.0.check_end()?;
     Ok(true)
+}
+
+/// A server that has stored a level and made a promise has written `log-end` before.
+fn check_has_log_end(dir: &Path, opening: &Opening) -> Result<(), DiskError> {
+    let stored = opening.superblock();
+    if !opening.knows_log_end() && stored.level.is_stored() && stored.promised > Ballot::ZERO {
+        return Err(DiskError::FileMissing(dir.join("log-end")));
+    }
+    Ok(())
 }
 
 fn restore(opening: &mut Opening, seed: Seed, form: Form) -> Result<Option<Restored>, DiskError> {

@@ -26,7 +26,7 @@ use tenure_rt::sync::watch;
 use tenure_tcp::native;
 
 pub use other_cluster::OtherClusterError;
-pub(crate) use other_cluster::mark_superseded;
+pub(crate) use other_cluster::{check_not_superseded, mark_superseded, watch_for_successor};
 
 mod other_cluster;
 
@@ -115,7 +115,7 @@ async fn with_data(
 ) -> Result<Owner, StartError> {
     let dir = &settings.data;
     bootstrap_file::remove(dir);
-    other_cluster::check_not_superseded(dir)?;
+    check_not_superseded(dir)?;
     match &settings.origin {
         ClusterSource::Bootstrap(_) => Err(StartError::NotEmpty(dir.clone())),
         ClusterSource::Restore(_) => Err(StartError::RestoreOver(dir.clone())),

@@ -304,6 +304,14 @@ fn find_members(
     status: watch::Receiver<Status>,
 ) {
     if let ClusterSource::Join(Join { addresses, .. }) = &settings.origin {
+        for name in addresses {
+            let at = (dialer.clone(), name.clone());
+            drop(spawn(first::watch_for_successor(
+                at,
+                finder.clone(),
+                status.clone(),
+            )));
+        }
         let at = (dialer, addresses.clone());
         drop(spawn(find::members(at, finder, status)));
     }

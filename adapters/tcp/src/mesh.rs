@@ -13,11 +13,11 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tenure_core::bootstrap::BootstrapMessage;
 use tenure_core::config::Config;
-use tenure_core::ids::{Incarnation, NodeId};
+use tenure_core::ids::{ClusterId, Incarnation, NodeId};
 use tenure_core::replica::message::Message;
 use tenure_core::wire::peer::{self, Body, Header, Hello, HelloRefusal, PeerHandshake};
 use tenure_host::metrics::ConnectionRefusal;
-use tenure_host::{NodeSender, Peers, Published};
+use tenure_host::{HostError, NodeSender, Peers, Published};
 use tenure_rt::duplex::{self, OutputLimits, ReadEnd, WriteEnd};
 use tenure_rt::net::{Dialer, Incoming, Listener, Stream};
 use tenure_rt::tls::{PeerIdentity, User};
@@ -167,6 +167,14 @@ impl Finder {
     /// member's hello proves its identity.
     pub fn found(&self, node: NodeId, address: &str) {
         self.0.learn(node, address);
+    }
+
+    /// A server at an address to join belongs to `cluster`. Stops this server if that cluster
+    /// replaces its own.
+    pub async fn on_cluster_found(&self, cluster: ClusterId) {
+        if cluster.succeeds(self.0.published.now().cluster()) {
+            self.0.sender.fail(HostError::Superseded(cluster)).await;
+        }
     }
 }
 

@@ -45,7 +45,7 @@ enum Outcome {
 #[rustfmt::skip]
 const ROWS: [(&str, &[Outcome]); 16] = [
     ("LOCK",             &[Whole; 6]),
-    ("log-end",          &[Whole,  Damage, Damage,   Damage, Whole,  Damage]),
+    ("log-end",          &[Damage, Damage, Damage,   Damage, Whole,  Damage]),
     ("members",          &[Whole; 6]),
     ("peers",            &[Damage; 6]),
     ("snap",             &[Damage; 3]),

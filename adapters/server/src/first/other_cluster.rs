@@ -6,10 +6,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_core::ids::ClusterId;
+use tenure_host::Status;
 use tenure_http::ask::{Ask, ask_there};
 use tenure_rt::net::{Dialer, resolve_all};
+use tenure_rt::sync::watch;
 use tenure_rt::tls::is_foreign;
 use tenure_rt::{clock, spawn};
+use tenure_tcp::Finder;
 
 /// The file that says which cluster replaces that of the data directory.
 const SUPERSEDED: &str = "superseded";
@@ -65,7 +68,7 @@ pub(super) fn forget_superseded(dir: &Path) -> io::Result<()> {
     }
 }
 
-pub(super) fn check_not_superseded(dir: &Path) -> Result<(), OtherClusterError> {
+pub(crate) fn check_not_superseded(dir: &Path) -> Result<(), OtherClusterError> {
     match dir.join(SUPERSEDED).exists() {
         true => Err(OtherClusterError::Superseded(dir.to_owned())),
         false => Ok(()),
@@ -111,7 +114,7 @@ pub(super) async fn check_invitation(
     }
 }
 
-/// The answer that forbids the start, if any. An address that has gone to a foreign does no harm
+/// The answer that forbids the start, if any. An address that has gone to another cluster does no harm
 /// while another one leads to the `own` cluster.
 fn conflict(own: ClusterId, mut answers: Vec<(String, Found)>) -> Option<(String, Found)> {
     answers.sort_by_key(|(_, found)| match *found {
@@ -121,6 +124,27 @@ fn conflict(own: ClusterId, mut answers: Vec<(String, Found)>) -> Option<(String
     });
     let first = answers.into_iter().next();
     first.filter(|(_, found)| *found != Found::Cluster(own))
+}
+
+/// Asks at an address to join until a server there names its cluster, which may replace this one.
+/// That server may have been down at this one's start. Runs at most until this server stops.
+pub(crate) async fn watch_for_successor(
+    (dialer, name): (Dialer, String),
+    finder: Finder,
+    status: watch::Receiver<Status>,
+) {
+    while status.has_changed().is_ok() {
+        let answers = clusters_at(dialer.clone(), name.clone()).await;
+        for found in &answers {
+            if let Found::Cluster(cluster) = found {
+                finder.on_cluster_found(*cluster).await;
+            }
+        }
+        if !answers.is_empty() {
+            return;
+        }
+        clock::sleep(ANSWER_PATIENCE).await;
+    }
 }
 
 /// Asks all addresses of a name at once.
