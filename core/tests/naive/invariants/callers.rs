@@ -101,8 +101,10 @@ impl Ledger {
                 waiting.callers.requests.retain(later);
                 waiting.callers.returns |= returns;
                 // This command may put the claim back into the queue. Then the offer came before
-                // it.
-                let is_back = was_passed_over(step, zone, id) && waiting.offered;
+                // it. An offer by an earlier transfer keeps its end.
+                let is_back = was_passed_over(step, zone, id)
+                    && waiting.offered
+                    && !was_transferred_before(step, command_id, id);
                 if returns && is_back && waiting.converts.is_none() {
                     waiting.ends = self.now + OFFER_MS * MS;
                 }
@@ -292,4 +294,16 @@ fn was_passed_over(step: &Step<'_>, zone: ZoneId, id: TicketId) -> bool {
     let before = step.before.ticket(zone, id);
     let now = |event: &Event| matches!(event, Event::PassedOver { ticket } if *ticket == id);
     before.is_some_and(|view| view.passed_over) || step.events.iter().any(now)
+}
+
+/// Whether an earlier command of this entry transferred a lock to the claim.
+fn was_transferred_before(step: &Step<'_>, command: CommandId, id: TicketId) -> bool {
+    let mut answers = step.events.iter().filter_map(|event| match event {
+        Event::Answered { command_id, answer } => Some((*command_id, answer)),
+        _ => None,
+    });
+    let first = answers.find(|(command_id, answer)| {
+        *command_id == command || matches!(answer, Answer::Transferred { to, .. } if *to == id)
+    });
+    first.is_some_and(|(command_id, _)| command_id != command)
 }
