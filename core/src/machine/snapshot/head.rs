@@ -128,7 +128,8 @@ fn take_level(from: &mut Reader<'_>) -> ReadResult<Level> {
     }
     let number = from.u16()?;
     match Level::new(number).filter(|level| *level > Level::FIRST) {
-        Some(level) => Ok(level),
+        Some(level) if (level >= Level::SENDER_TIME) == (from.version >= 13) => Ok(level),
+        Some(_) => from.bad(2, "a level that writes this version", number.into()),
         None => from.bad(2, "a level that this program supports", number.into()),
     }
 }
