@@ -20,7 +20,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::pin::Pin;
 use tenure_core::config::{Config, Shared};
-use tenure_core::ids::{Boot, Fence, NodeId, Seed};
+use tenure_core::ids::{Ballot, Boot, Fence, NodeId, Seed, Slot};
 use tenure_core::machine::level::Level;
 use tenure_core::node;
 use tenure_core::node::{Node, Secrets};
@@ -139,6 +139,7 @@ impl Server {
         let web = listening.web.serve(served, rotation);
         check_key(settings, config, (&secrets, &security)).await?;
 
+        let is_new = recovered.promised == Ballot::ZERO && recovered.decided == Slot::default();
         let (origin, now) = (origin(genesis), clock::now());
         let node = Node::boot(config, origin, recovered, restored, &secrets, seed, now);
         let node = node.with_stored_level(level);
@@ -146,7 +147,7 @@ impl Server {
         let (counting, log) = (disk.counting(), FileLog::new(disk, keeper));
         let host = Host::new(node, log, mesh, inbox, options(config, metrics));
         let host = host.publishing(publisher);
-        find_members(settings, (security.dialer(), finder), host.status());
+        find_members(settings, (security.dialer(), finder), host.status(), is_new);
         report.runs();
         Ok(Self {
             host,
@@ -297,14 +298,16 @@ fn registry(settings: &Settings, sender: &NodeSender, given: &Given) -> (Registr
     (registry, metrics)
 }
 
-/// Looks for the members at the addresses of `[join]` while this server knows no leader.
+/// Looks for the members at the addresses of `[join]` while this server knows no leader. A server that
+/// has run before also asks there for a cluster that replaces its own.
 fn find_members(
     settings: &Settings,
     (dialer, finder): (Dialer, Finder),
     status: watch::Receiver<Status>,
+    is_new: bool,
 ) {
     if let ClusterSource::Join(Join { addresses, .. }) = &settings.origin {
-        for name in addresses {
+        for name in addresses.iter().filter(|_| !is_new) {
             let at = (dialer.clone(), name.clone());
             drop(spawn(first::watch_for_successor(
                 at,
