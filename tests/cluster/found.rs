@@ -59,6 +59,10 @@ fn two_of_three_wait_for_the_third_say_so_and_serve_no_client() {
         assert_eq!((refused.status, code), (503, "not-ready".into()));
         let native = members.state(member, Duration::from_secs(2));
         assert!(native.is_none(), "no native client is served");
+        let is_logged = |line: &str| line.contains("waiting for server 3").then_some(());
+        members
+            .process(member)
+            .line(PATIENCE, "the wait", is_logged);
     }
     let said = members.output();
     assert!(said.contains("all its members are up"), "{said}");
