@@ -4,6 +4,9 @@ import asyncio
 import contextlib
 from dataclasses import dataclass, field
 
+# A part of the refusal `late`, in both protocols. Without it a new client changes nothing.
+_LATE = b"repeat it with the log index"
+
 
 @dataclass(eq=False)
 class _Connection:
@@ -62,8 +65,9 @@ class Network:
                 data = await source.read(65536)
             if self._mark and not is_answer and self._mark in data:
                 connection.is_marked = True
+            may_withhold = is_answer and _LATE not in data
             while connection in self._connections and (
-                connection.server in self._silent or (is_answer and connection.is_marked)
+                connection.server in self._silent or (may_withhold and connection.is_marked)
             ):
                 await self._changed.wait()
             if not data or connection not in self._connections or sink.is_closing():
@@ -93,7 +97,7 @@ class Network:
         self._silent.update(servers)
 
     def withhold_answers(self, mark: str) -> None:
-        """Delivers no more answers on connections on which the client sends this text."""
+        """Delivers no more answers but `late` on connections on which this text is sent."""
         self._mark = mark.encode()
 
     def mend(self) -> None:
