@@ -78,7 +78,8 @@ impl Cluster {
             let address: SocketAddr = member.peer.parse().expect("it is an address");
             let handle = Handle::current();
             let builder = handle.create_node().name(format!("server {me}"));
-            let life = move || serve(me, Arc::clone(&statuses));
+            // Boxed, since an unoptimized spawn copies the future several times on the stack.
+            let life = move || Box::pin(serve(me, Arc::clone(&statuses)));
             builder.ip(address.ip()).init(life).build()
         };
         let machines = members().into_iter().map(machine).collect();
