@@ -5,7 +5,8 @@ use bytes::Bytes;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use tenure_core::wire::peer;
-use tenure_tests::members::{Members, PATIENCE};
+use tenure_tests::http::Http;
+use tenure_tests::members::{Members, PATIENCE, wait_until};
 use tenure_tests::release::Release;
 
 /// The register that tells what happened to a lock. Its value depends on the moment of the request.
@@ -37,6 +38,9 @@ fn replay(frames: &str) {
         let [name, said, heard] = words[..] else {
             panic!("three words: {line}");
         };
+        if name == "take" {
+            await_item(members.http(1));
+        }
         let heard = commands(&bytes_of(heard));
         let now = ask(members.client(1), name, &bytes_of(said), &heard);
         // Clients ignore additional commands that they do not know. A list may have more or fewer
@@ -46,6 +50,15 @@ fn replay(frames: &str) {
             assert!(is_there, "{name}: {command:x?} is gone: {now:x?}");
         }
     }
+}
+
+/// Waits for the end of the delay that the recorded push names.
+fn await_item(server: SocketAddr) {
+    wait_until("the item waits for a worker", || {
+        let mut http = Http::connect(server, PATIENCE).expect("it listens");
+        let page = http.ask("GET", "/v1/queues/q/items", &[], PATIENCE);
+        page.expect("it answers").json()["items"][0]["state"] == "waiting"
+    });
 }
 
 /// Each line of `data/peer.txt` has the name of a frame between servers, and its bytes.
