@@ -39,6 +39,11 @@ impl Client {
             return; // a pong, or the answer to a request that was given up
         };
         let seq = pending.seq();
+        if let Some(claim) = pending.terms.cancels
+            && is_ticket_gone(&reply)
+        {
+            self.expect_final_answer(claim);
+        }
         if let ServerMessage::Rejected(no) = reply {
             self.rejected(id, pending, no);
             self.settled(id, seq);
@@ -101,10 +106,20 @@ impl Client {
             let first = pending.ticket.replace(ticket).is_none();
             if first && pending.kind == Purpose::Quiet {
                 let is_of_session = pending.seq().is_some();
-                self.leave_queue(ticket, is_of_session);
+                self.leave_queue(id, ticket, is_of_session);
             }
         }
         true
+    }
+
+    /// Notes that a claim has left its queue, so that its answer is due. Later claims of its locks
+    /// wait for that answer, so a server that does not give it is left like any silent one.
+    fn expect_final_answer(&mut self, claim: RequestId) {
+        let Some(pending) = self.pending.get_mut(&claim).filter(|of| of.is_queued) else {
+            return;
+        };
+        (pending.is_queued, pending.sent) = (false, pending.sent.and(Some(self.now)));
+        self.wake_by(self.now.plus(self.settings.share()));
     }
 
     /// Releases a grant whose caller has given up the call.
@@ -359,6 +374,11 @@ const fn proves_quorum(reply: &ServerMessage) -> bool {
         | ServerMessage::Authenticated { .. }
         | ServerMessage::Rejected(_) => false,
     }
+}
+
+/// Whether the answer to a cancellation says that the claim does not wait any more.
+const fn is_ticket_gone(reply: &ServerMessage) -> bool {
+    !matches!(reply, ServerMessage::Rejected(no) if no.code != codes::NO_SUCH_TICKET.number)
 }
 
 /// Whether the server refuses because it is full. Another one may have room.

@@ -190,24 +190,28 @@ impl Client {
         }
         if let Some(ticket) = pending.ticket {
             let is_of_session = pending.seq().is_some();
-            self.leave_queue(ticket, is_of_session);
+            self.leave_queue(id, ticket, is_of_session);
         }
     }
 
     /// Cancels a waiting claim that no caller wants any more. Only a session itself can cancel its
     /// claims.
-    pub(super) fn leave_queue(&mut self, ticket: TicketId, is_of_session: bool) {
-        self.attempt_counted(Purpose::Quiet, Ask::Cancel { ticket }, is_of_session);
+    pub(super) fn leave_queue(&mut self, claim: RequestId, ticket: TicketId, is_of_session: bool) {
+        let terms = Terms {
+            counts: is_of_session,
+            cancels: Some(claim),
+            ..Terms::default()
+        };
+        self.attempt_with(Purpose::Quiet, Ask::Cancel { ticket }, terms);
     }
 
     /// Sends a request of the client itself, under a new id.
     pub(super) fn attempt(&mut self, kind: Purpose, ask: Ask) {
-        self.attempt_counted(kind, ask, false);
+        self.attempt_with(kind, ask, Terms::default());
     }
 
-    /// Like [`Self::attempt`]. `counts` tells that a retry must be recognized, because the request
-    /// must not be done twice.
-    pub(super) fn attempt_counted(&mut self, kind: Purpose, ask: Ask, counts: bool) {
+    /// Like [`Self::attempt`], with other terms than the default ones.
+    pub(super) fn attempt_with(&mut self, kind: Purpose, ask: Ask, terms: Terms) {
         let id = self.new_id();
         if kind == Purpose::KeepAlive {
             self.session.keeping = Some(id);
@@ -230,7 +234,7 @@ impl Client {
             }
         };
         let mut pending = PendingRequest::new(kind, ask, give_up);
-        pending.terms.counts = counts;
+        pending.terms = terms;
         self.pending.insert(id, pending);
         self.wake_by(give_up);
         self.send(id);

@@ -1,7 +1,7 @@
 //! The grants that a client holds, and until when it relies on them.
 
 use super::link::Phase;
-use super::pending::Purpose;
+use super::pending::{Purpose, Terms};
 use super::{CallId, Client, Failed, Loss, News, Output, belief};
 use crate::ids::{Fence, RequestId, SessionId};
 use crate::machine::answer::Grant;
@@ -193,6 +193,9 @@ impl Client {
         if last.is_some_and(|last| last <= now) {
             return self.answer(call, Err(Failed::TooLate)); // an operator took it back already
         }
+        if grant.entered > 1 && self.is_being_ended(grant.fence) {
+            return self.answer(call, Err(Failed::TooLate));
+        }
         if let Some(hold) = self.holds.get_mut(&grant.fence)
             && hold.entries > 0
         {
@@ -212,6 +215,13 @@ impl Client {
         };
         self.holds.insert(grant.fence, hold);
         self.hand_out(grant.fence);
+    }
+
+    /// Whether the client has given up a grant, and is about to end it with all its entries. A claim
+    /// that was sent before may have entered it.
+    fn is_being_ended(&self, fence: Fence) -> bool {
+        let mut requests = self.pending.values();
+        !self.holds.contains_key(&fence) && requests.any(|request| request.ends_grant(fence))
     }
 
     /// The proof for a conversion. A grant that this client does not hold is refused here, because
@@ -498,7 +508,11 @@ impl Client {
     /// Releases a grant. No caller waits for the answer.
     pub(super) fn release_quietly(&mut self, proof: Proof, counts: bool) {
         let ask = Ask::Release { proof, all: false };
-        self.attempt_counted(Purpose::Quiet, ask, counts);
+        let terms = Terms {
+            counts,
+            ..Terms::default()
+        };
+        self.attempt_with(Purpose::Quiet, ask, terms);
     }
 
     pub(super) fn holds_due(&mut self) {

@@ -1,7 +1,7 @@
 //! A request without an answer, and what may have become of it.
 
 use super::{CallId, Failed, OwnGrant};
-use crate::ids::{Fence, RequestSeq, SessionId, Slot, TicketId};
+use crate::ids::{Fence, RequestId, RequestSeq, SessionId, Slot, TicketId};
 use crate::limits::KEY_RETRY_MAX;
 use crate::machine::command;
 use crate::machine::parts::Parts;
@@ -73,6 +73,8 @@ pub(super) struct Terms {
     pub(super) by_proof: bool,
     /// The number of the renewal that this renewal follows.
     pub(super) follows: Option<u32>,
+    /// The waiting claim that this request cancels.
+    pub(super) cancels: Option<RequestId>,
     /// The grant that is being transferred.
     pub(super) aside: Option<Box<OwnGrant>>,
 }
@@ -111,6 +113,12 @@ impl PendingRequest {
     /// Whether it ends a whole grant or session, which cannot happen twice.
     const fn ends_grant_once(&self) -> bool {
         self.gives_back() && !matches!(self.ask, Ask::Release { all: false, .. })
+    }
+
+    /// Whether it ends this grant with all its entries.
+    pub(super) fn ends_grant(&self, fence: Fence) -> bool {
+        let proof = self.ask.gives_back();
+        self.ends_grant_once() && proof.is_some_and(|proof| proof.fence == fence)
     }
 
     /// Whether another attempt could be executed a second time, because the log may have forgotten

@@ -178,3 +178,44 @@ fn a_claim_does_not_enter_what_is_about_to_be_given_back() {
     assert!(is_claim(&world.answer(&entered(1)).ask));
     assert!(world.heard.iter().any(|output| is_ok(output, again)));
 }
+
+/// The second claim is on its way while the grant expires, or is released with all its entries.
+#[test]
+fn an_entry_into_a_grant_that_is_about_to_end_is_not_relied_on() {
+    let life = Life::Lease { ttl_ms: 2_000 };
+    let claim = || Want::Acquire {
+        acquire: Acquire {
+            reentrant: true,
+            ..Acquire::of(Parts::one(path(), Mode::Exclusive), life)
+        },
+        renew: false,
+    };
+    let entered = |entered| {
+        let grant = Grant {
+            session: Some(SESSION),
+            entered,
+            delay_ms: 8_000,
+            ..grant(life)
+        };
+        decided(Answer::Granted(grant), Some(TOKEN))
+    };
+    let expire: fn(&mut World) = |world| {
+        world.pass(1_000);
+        assert!(world.heard.contains(&lost(Loss::Time)), "{:?}", world.heard);
+    };
+    let release_all: fn(&mut World) = |world| {
+        let proof = proof(Some(SESSION));
+        world.want(Want::Ask(Ask::Release { proof, all: true }));
+    };
+    for end in [expire, release_all] {
+        let mut world = World::session();
+        world.want(claim());
+        world.answer(&entered(1));
+        world.pass(1_000);
+        let second = world.want(claim());
+        end(&mut world);
+        assert!(is_claim(&world.answer(&entered(2)).ask));
+        assert_eq!(world.client.belief(FENCE), None);
+        assert_eq!(failed(&world, second), Some(&Failed::TooLate));
+    }
+}

@@ -198,6 +198,24 @@ fn a_wait_in_a_session_is_ended_by_the_session() {
 }
 
 #[test]
+fn a_cancelled_claim_without_a_final_answer_does_not_block_its_lock() {
+    let cancelled = decided(Answer::Cancelled { ticket: TICKET }, None);
+    for reply in [cancelled, refused(Refusal::NoSuchTicket)] {
+        let mut world = World::plain();
+        let call = world.want(acquire(Life::Static, 60_000));
+        world.answer(&queued());
+        world.step(Input::Abandon { call });
+        world.answer(&reply);
+        let again = world.want(acquire(Life::Static, 0));
+        world.pass(world.client.settings.share().as_millis() as u64);
+        assert_eq!(world.servers.len(), 2, "the next server is asked");
+        world.answer(&refused(Refusal::Cancelled));
+        world.answer(&granted(Life::Static));
+        assert!(world.heard.iter().any(|output| is_ok(output, again)));
+    }
+}
+
+#[test]
 fn as_many_waits_as_a_session_can_have_are_all_ended() {
     let mut world = World::session();
     let mut calls = Vec::new();
