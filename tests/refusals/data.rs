@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use tenure_tests::binary::tenure;
 use tenure_tests::http::{Http, Response};
 use tenure_tests::members::{Members, PATIENCE, wait_until};
+use tenure_tests::skip::can_run;
 
 mod faults;
 
@@ -134,6 +136,43 @@ fn other_accounts_can_read_nothing_in_a_new_directory_or_in_one_that_was_open() 
     start(&mut server, &[]).expect("it starts");
     assert_eq!(mode(&data), Some(0o755), "an operator may have chosen it");
     assert_closed(&data);
+}
+
+#[test]
+fn an_account_that_may_read_the_token_key_finds_the_servers_or_is_told_why_not() {
+    const NOBODY: u32 = 65534;
+    if !can_run("root", || rustix::process::geteuid().is_root()) {
+        return;
+    }
+    let mut server = founded();
+    take(&server, "x");
+    let (data, program) = (server.data(1), server.path().join("tenure"));
+    let copied = Command::new("cp").arg(tenure()).arg(&program).status();
+    assert!(copied.expect("it runs").success());
+    let set_mode = |path: &Path, mode| {
+        fs::set_permissions(path, Permissions::from_mode(mode)).expect("the test owns it");
+    };
+    set_mode(server.path(), 0o755);
+    set_mode(&program, 0o755);
+    let assert_lists = |flags: &[&str], code: i32, text: &str| {
+        let mut command = Command::new(&program);
+        command.args(["ls", "--root"]).arg(&data).args(flags);
+        let output = command.uid(NOBODY).gid(NOBODY).output().expect("it runs");
+        let printed = [output.stdout, output.stderr].concat();
+        let printed = String::from_utf8_lossy(&printed);
+        assert_eq!(output.status.code(), Some(code), "{printed}");
+        assert!(printed.contains(text), "{printed}");
+    };
+
+    let key = data.join("token.key");
+    std::os::unix::fs::chown(&key, None, Some(NOBODY)).expect("root may");
+    set_mode(&key, 0o640);
+    set_mode(&data, 0o755);
+    assert_lists(&[], 78, "add --endpoints");
+    assert_lists(&["--endpoints", &server.client(1).to_string()], 0, "\nx ");
+    server.kill(1);
+    start(&mut server, &[]).expect("it starts");
+    assert_lists(&[], 0, "\nx ");
 }
 
 #[test]

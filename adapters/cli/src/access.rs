@@ -10,7 +10,7 @@ use tenure_client::{Options, api_key_in};
 use tenure_core::ids::ClusterId;
 use tenure_core::values::{Address, bare};
 use tenure_rt::net::Dialer;
-use tenure_server::RootAccess;
+use tenure_server::{RootAccess, RootError};
 
 /// The variable with the API key, or with `@` and the name of a file that contains it.
 const API_KEY: &str = "TENURE_API_KEY";
@@ -39,7 +39,7 @@ struct Access {
 /// if there is one. `said` has the addresses that the user gave.
 pub(crate) fn begin(root: Option<&Path>, said: &[String]) -> Result<(), Exit> {
     let access = match root {
-        Some(root) => as_root(root)?,
+        Some(root) => as_root(root, said)?,
         None => as_user(said)?,
     };
     // A process uses one cluster, so the first call counts.
@@ -59,9 +59,16 @@ pub(crate) fn begin_invited(invitation: &str) {
     }
 }
 
-fn as_root(root: &Path) -> Result<Access, Exit> {
+fn as_root(root: &Path, said: &[String]) -> Result<Access, Exit> {
     let about = Exit::about(Code::Config, format!("--root {}", root.display()));
-    let opened = RootAccess::open(root).map_err(about)?;
+    let opened = RootAccess::open(root).and_then(|opened| {
+        // The default endpoints may belong to another cluster.
+        match opened.are_members_denied && said.is_empty() {
+            true => Err(RootError::MembersDenied),
+            false => Ok(opened),
+        }
+    });
+    let opened = opened.map_err(about)?;
     let members = opened.members.into_iter();
     Ok(Access {
         endpoints: members.map(|member| member.client).collect(),

@@ -11,10 +11,10 @@ use crate::settings::{ClusterSource, Settings, TokenKey};
 use rustix::fs::{XattrFlags, getxattr, setxattr};
 use rustix::io::Errno;
 use std::ffi::OsStr;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{self, Write as _};
 use std::net::SocketAddr;
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, chown};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_core::node::{Second, Secrets};
@@ -354,6 +354,21 @@ fn remove_unfinished(path: &Path) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+/// Lets the accounts that may read the token key in `path` also read `file`, which this user owns.
+pub(crate) fn share_with_readers(path: &Path, file: &Path) -> io::Result<()> {
+    const READ_BY_OTHERS: u32 = 0o044;
+    let key = fs::metadata(path)?;
+    let readers = key.mode() & READ_BY_OTHERS;
+    if readers == 0 {
+        return Ok(());
+    }
+    if fs::metadata(file)?.gid() != key.gid() {
+        chown(file, None, Some(key.gid()))?;
+    }
+    copy_readers(path, file)?;
+    fs::set_permissions(file, Permissions::from_mode(FILE_MODE | readers))
 }
 
 /// Copies the access control list, if there is one. The server's account may be able to read the

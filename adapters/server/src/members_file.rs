@@ -13,8 +13,8 @@
 //! superblock, because that has one change at a time, which belongs to promises. It is not in the
 //! log either, because a follower may meet a new server before the leader does.
 
-use crate::files;
 use crate::server::StartError;
+use crate::{files, key};
 use bytes::{Buf as _, BufMut as _};
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
@@ -52,6 +52,12 @@ pub(crate) fn last(dir: &Path) -> Option<Shared> {
         return None;
     }
     Shared::parse(rest).ok()
+}
+
+/// Whether this user lacks the right to read the configuration in this data directory.
+pub(crate) fn is_denied(dir: &Path) -> bool {
+    let opened = std::fs::File::open(dir.join(NAME));
+    opened.is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied)
 }
 
 /// The content of the file `peers` in the data directory of `own`. The file names its own directory
@@ -140,6 +146,8 @@ pub(crate) fn save(dir: &Path, shared: &Shared) {
     let stored = create_private_folder(dir)
         .and_then(|()| files::create(&unfinished))
         .and_then(|mut file| file.write_all(&with_checksum(&shared.encode())))
+        // Readers of the token key find the servers by this file. `--root` tells those who cannot.
+        .map(|()| drop(key::share_with_readers(&key::in_data(dir), &unfinished)))
         .and_then(|()| std::fs::rename(&unfinished, dir.join(NAME)));
     if let Err(error) = stored {
         tracing::warn!(%error, "the list of members can't be stored for the next start");

@@ -21,6 +21,11 @@ pub enum RootError {
         "this directory has no token.key: give the server's data directory, or its configuration file if the token key is elsewhere"
     )]
     NoKey,
+    /// This account may read the token key, but not the addresses of the servers.
+    #[error(
+        "this account may not read the file `members` there, which has the addresses of the servers: add --endpoints, or give the server's configuration file"
+    )]
+    MembersDenied,
     /// The token key is missing, or this account may not read it.
     #[error(transparent)]
     Key(#[from] TokenKeyError),
@@ -39,6 +44,8 @@ pub struct RootAccess {
     pub authorities: Vec<String>,
     /// The members, as this server last knew them.
     pub members: Vec<Member>,
+    /// Whether `members` is empty only because this account may not read them.
+    pub are_members_denied: bool,
     /// The cluster of the data directory, if that is known.
     pub cluster: Option<ClusterId>,
 }
@@ -66,7 +73,10 @@ impl RootAccess {
         let authorities = Authorities::of(&key::load(&token_key)?)?;
         let root = OwnCertificate::root(&authorities)?;
         let known = last_config(&data);
+        let is_unknown = known.is_none() && own.is_none();
+        let is_denied = |folder: &PathBuf| members_file::is_denied(folder);
         Ok(Self {
+            are_members_denied: is_unknown && data_directories(&data).iter().any(is_denied),
             cluster: known.as_ref().map(Shared::cluster),
             dialer: Dialer::with(Connector::within(&root), OnLoopback::Either),
             authorities: authorities.ids().iter().map(ToString::to_string).collect(),
@@ -86,12 +96,17 @@ fn with_own(mut members: Vec<Member>, own: Option<Member>) -> Vec<Member> {
     members
 }
 
-/// The configuration that a server last knew. Several development servers have folders next to
-/// their common key.
+/// The configuration that a server last knew.
 fn last_config(data: &Path) -> Option<Shared> {
+    let folders = data_directories(data);
+    folders.iter().find_map(|folder| members_file::last(folder))
+}
+
+/// `data`, and what it contains: several development servers have folders next to their common key.
+fn data_directories(data: &Path) -> Vec<PathBuf> {
     let inside = std::fs::read_dir(data).into_iter().flatten().flatten();
     let mut folders: Vec<PathBuf> = inside.map(|entry| entry.path()).collect();
     folders.sort();
-    let mut places = std::iter::once(data.to_owned()).chain(folders);
-    places.find_map(|folder| members_file::last(&folder))
+    folders.insert(0, data.to_owned());
+    folders
 }
