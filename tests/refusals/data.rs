@@ -164,6 +164,7 @@ fn an_account_that_may_read_the_token_key_finds_the_servers_or_is_told_why_not()
         assert!(printed.contains(text), "{printed}");
     };
 
+    assert_lists(&[], 78, "token.key: Permission denied");
     let key = data.join("token.key");
     std::os::unix::fs::chown(&key, None, Some(NOBODY)).expect("root may");
     set_mode(&key, 0o640);

@@ -91,9 +91,14 @@ pub(crate) fn in_data(data: &Path) -> PathBuf {
 /// The file is missing or unreadable.
 pub fn load(key: &TokenKey) -> Result<Secrets, TokenKeyError> {
     match key.path() {
-        path if path.exists() => read(path),
-        path => Err(TokenKeyError::Missing(path.to_owned())),
+        path if is_missing(path) => Err(TokenKeyError::Missing(path.to_owned())),
+        path => read(path),
     }
+}
+
+/// Whether there is no such file. A folder that this user may not enter does not count as empty.
+pub(crate) fn is_missing(path: &Path) -> bool {
+    matches!(path.try_exists(), Ok(false))
 }
 
 /// Creates the key of a server that is about to found a cluster alone, unless it has one. This comes

@@ -64,7 +64,7 @@ impl RootAccess {
             }
             false => {
                 let key = key::in_data(path);
-                if !key.exists() {
+                if key::is_missing(&key) {
                     return Err(RootError::NoKey);
                 }
                 (path.to_owned(), TokenKey::Shared(key), None)
