@@ -22,28 +22,36 @@ impl DirectoryLock {
     /// Another process has locked it, or a system call failed.
     pub fn take(dir: &Path) -> Result<Self, DiskError> {
         let mut lock = Self(Vec::new());
-        lock.add(dir, dir, File::open(dir))?;
+        lock.add(dir, dir, File::open(dir), File::try_lock)?;
         let (path, mut options) = (dir.join(NAME), OpenOptions::new());
         options.create(true).truncate(false).write(true);
-        lock.add(dir, &path, options.mode(FILE_MODE).open(&path))?;
+        let opened = options.mode(FILE_MODE).open(&path);
+        lock.add(dir, &path, opened, File::try_lock)?;
         Ok(lock)
     }
 
-    /// Like [`DirectoryLock::take`], without a change of the directory.
+    /// Like [`DirectoryLock::take`], without a change of the directory. Other readers may lock it
+    /// too: on NFS an exclusive lock needs a file that is open for writing (flock(2)).
     pub(crate) fn take_for_reading(dir: &Path) -> Result<Self, DiskError> {
         let mut lock = Self(Vec::new());
-        lock.add(dir, dir, File::open(dir))?;
+        lock.add(dir, dir, File::open(dir), File::try_lock_shared)?;
         let path = dir.join(NAME);
         match File::open(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => {}
-            opened => lock.add(dir, &path, opened)?,
+            opened => lock.add(dir, &path, opened, File::try_lock_shared)?,
         }
         Ok(lock)
     }
 
-    fn add(&mut self, dir: &Path, path: &Path, opened: io::Result<File>) -> Result<(), DiskError> {
+    fn add(
+        &mut self,
+        dir: &Path,
+        path: &Path,
+        opened: io::Result<File>,
+        try_lock: fn(&File) -> Result<(), TryLockError>,
+    ) -> Result<(), DiskError> {
         let file = opened.map_err(DiskError::io("opened", path))?;
-        file.try_lock().map_err(|error| match error {
+        try_lock(&file).map_err(|error| match error {
             TryLockError::WouldBlock => DiskError::InUse(dir.to_owned()),
             TryLockError::Error(error) => DiskError::io("locked", path)(error),
         })?;

@@ -12,7 +12,7 @@ use tenure_core::ids::{Boot, ClusterId, NodeId, RecordNo, SegmentNo, Slot};
 use tenure_core::machine::Machine;
 use tenure_core::replica::record::Record;
 use tenure_core::time::ClusterTime;
-use tenure_disk::{Disk, DiskError, DiskOptions, FileEvent, Owner, Space};
+use tenure_disk::{Disk, DiskError, DiskOptions, FileEvent, Opening, Owner, Space};
 
 #[test]
 fn what_was_synced_is_there_after_a_restart() {
@@ -54,6 +54,17 @@ fn a_promise_is_there_after_a_restart() {
     let (disk, recovered) = open(dir.path()).unwrap();
     assert_eq!(recovered.promised, ballot(9));
     assert_eq!(disk.superblock().unwrap().promised, ballot(9));
+}
+
+#[test]
+fn readers_share_a_directory_with_each_other_and_not_with_a_server() {
+    let dir = TempDir::new().unwrap();
+    let disk = fresh(dir.path());
+    let read = || Opening::begin_reading(dir.path());
+    assert!(matches!(read(), Err(DiskError::InUse(_))));
+    drop(disk);
+    let _readers = [read().unwrap(), read().unwrap()];
+    assert!(matches!(open(dir.path()), Err(DiskError::InUse(_))));
 }
 
 #[test]
