@@ -43,6 +43,11 @@ impl DirectoryLock {
         Ok(lock)
     }
 
+    /// Locks nothing.
+    pub(crate) const fn none() -> Self {
+        Self(Vec::new())
+    }
+
     fn add(
         &mut self,
         dir: &Path,

@@ -59,13 +59,13 @@ pub(crate) fn read(
 }
 
 /// Checks the data of a stopped server as its start would, and changes nothing. Returns whether
-/// there is any.
+/// there is any. A server may start meanwhile, and then an error means nothing.
 ///
 /// # Errors
 ///
 /// A server runs on the directory, or could not start with it.
 pub fn check_data(dir: &Path) -> Result<bool, StartError> {
-    let mut opening = match Opening::begin_reading(dir) {
+    let mut opening = match Opening::begin_checking(dir) {
         Err(DiskError::NotFormatted(_)) => return Ok(false),
         opening => opening?,
     };

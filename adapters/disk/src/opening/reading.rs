@@ -39,8 +39,23 @@ impl Opening {
     /// The directory is in use or has no valid superblock; or a system call failed.
     pub fn begin_reading(dir: &Path) -> Result<Self, DiskError> {
         check_formatted(dir)?;
-        let files = Files::read_only();
-        let lock = Arc::new(DirectoryLock::take_for_reading(dir)?);
+        Self::reading(dir, DirectoryLock::take_for_reading(dir)?)
+    }
+
+    /// Like [`Opening::begin_reading`], but a server may start meanwhile. Its changes can look like
+    /// damage.
+    ///
+    /// # Errors
+    ///
+    /// As for [`Opening::begin_reading`].
+    pub fn begin_checking(dir: &Path) -> Result<Self, DiskError> {
+        check_formatted(dir)?;
+        drop(DirectoryLock::take_for_reading(dir)?);
+        Self::reading(dir, DirectoryLock::none())
+    }
+
+    fn reading(dir: &Path, lock: DirectoryLock) -> Result<Self, DiskError> {
+        let (files, lock) = (Files::read_only(), Arc::new(lock));
         let file = SuperblockFile::open(&dir.join(SUPERBLOCK), files.clone())?;
         // Nothing is sent, so the new boot need not be stored.
         let superblock = file.read(dir, Duration::ZERO)?.done();

@@ -68,6 +68,16 @@ fn readers_share_a_directory_with_each_other_and_not_with_a_server() {
 }
 
 #[test]
+fn a_check_of_a_directory_keeps_no_server_from_starting() {
+    let dir = TempDir::new().unwrap();
+    drop(fresh(dir.path()));
+    let _check = Opening::begin_checking(dir.path()).unwrap();
+    let _server = open(dir.path()).unwrap();
+    let late = Opening::begin_checking(dir.path());
+    assert!(matches!(late, Err(DiskError::InUse(_))));
+}
+
+#[test]
 fn a_directory_in_use_is_named() {
     let dir = TempDir::new().unwrap();
     let disk = fresh(dir.path());

@@ -34,7 +34,9 @@ pub(super) fn checks(data: &Path) -> Vec<Check> {
 
 /// The result for data with which the server would not start.
 fn damaged(data: &Path) -> Option<Check> {
-    let error = tenure_server::check_data(data).err()?;
+    let error = tenure_server::check_data(data).err();
+    // A server that has started meanwhile changes the files, and has checked them itself.
+    let error = error.filter(|_| !is_in_use(data))?;
     let what = format!("a server can't start with {}", data.display());
     let fix = "see docs/DEPLOYING.md, \"The data directory\", for the way back";
     Some(Check::wrong("data", what).cause(error.to_string()).fix(fix))
