@@ -48,12 +48,15 @@ fn a_server_with_data_refuses_the_invitation_of_another_cluster() {
     let stranger = Members::found(1);
     old.kill(2);
     let listed = fs::read_to_string(old.config_file(2)).expect("it exists");
-    for (other, is_final) in [(&stranger, false), (&restored, true)] {
+    for (other, is_final, advice) in [
+        (&stranger, false, "start without the invitation"),
+        (&restored, true, "join the restored cluster"),
+    ] {
         let address = other.http(1);
         let join = format!("[join]\naddresses = [\"{address}\"]\ntoken_file = \"2.token\"\n");
         fs::write(old.config_file(2), old.listening(2) + &join).expect("it can be written");
         fs::write(old.token_file(2), other.operate(&["invite"], &[])).expect("it can be written");
-        refuses_to_start(&mut old, 2, "to join that one, empty the directory");
+        refuses_to_start(&mut old, 2, advice);
         assert_eq!(old.data(2).join("superseded").exists(), is_final);
     }
     let invited = fs::read_to_string(old.config_file(2)).expect("it exists");

@@ -100,17 +100,16 @@ pub(super) async fn check_invitation(
     match conflict(own, answers) {
         None => Ok(()),
         Some((address, Found::OtherKey)) => Err(OtherClusterError::OtherKey(dir.into(), address)),
-        Some((address, Found::Cluster(other))) => {
-            if other.succeeds(own) {
-                mark_superseded(dir, other);
-            }
-            Err(OtherClusterError::Invited {
-                dir: dir.to_owned(),
-                own,
-                address,
-                other,
-            })
+        Some((_, Found::Cluster(other))) if other.succeeds(own) => {
+            mark_superseded(dir, other);
+            Err(OtherClusterError::Superseded(dir.to_owned()))
         }
+        Some((address, Found::Cluster(other))) => Err(OtherClusterError::Invited {
+            dir: dir.to_owned(),
+            own,
+            address,
+            other,
+        }),
     }
 }
 
