@@ -257,3 +257,26 @@ fn the_advice_for_a_log_without_its_end_leads_to_higher_fences() {
     assert_eq!(holder_of(&restored, "kept"), Some(kept));
     assert!(take(&restored, "lost").0 > lost);
 }
+
+#[test]
+fn a_backup_and_doctor_tell_what_is_wrong_with_the_file_of_the_end() {
+    let mut server = founded();
+    take(&server, "x");
+    server.kill(1);
+    let data = server.data(1);
+    let assert_told = |problem: &str| {
+        let (_, saved) = save(&server, ["--data", &data.to_string_lossy()]);
+        let mut doctor = Command::new(tenure());
+        doctor
+            .args(["doctor", "--config"])
+            .arg(server.config_file(1));
+        for printed in [saved.stderr, doctor.output().expect("it runs").stdout] {
+            let printed = String::from_utf8_lossy(&printed);
+            assert!(printed.contains(problem), "{printed}");
+        }
+    };
+    fs::write(data.join("log-end"), "").expect("there is room");
+    assert_told("log-end is damaged");
+    fs::remove_file(data.join("log-end")).expect("it is there");
+    assert_told("log-end is missing");
+}

@@ -70,15 +70,16 @@ pub fn check_data(dir: &Path) -> Result<bool, StartError> {
         opening => opening?,
     };
     first::check_not_superseded(dir)?;
-    check_has_log_end(dir, &opening)?;
+    let has_log_end = check_has_log_end(dir, &opening);
     members_file::load_peers(dir, opening.superblock().identity, opening.knows_log_end())?;
     opening.read_snapshot(|_| Ok(()))?;
-    opening.finish_reading()?.0.check_end()?;
+    opening.finish_reading()?.0.check_end().and(has_log_end)?;
     Ok(true)
 }
 
-/// A server that has stored a level and made a promise has written `log-end` before.
-fn check_has_log_end(dir: &Path, opening: &Opening) -> Result<(), DiskError> {
+/// A server that has stored a level and made a promise has written `log-end` before. To a reader a
+/// damaged file is unknown too, so [`StoredLog::check_end`] comes first.
+pub(crate) fn check_has_log_end(dir: &Path, opening: &Opening) -> Result<(), DiskError> {
     let stored = opening.superblock();
     if !opening.knows_log_end() && stored.level.is_stored() && stored.promised > Ballot::ZERO {
         return Err(DiskError::FileMissing(dir.join("log-end")));

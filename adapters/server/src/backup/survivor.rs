@@ -56,6 +56,7 @@ impl From<DiskError> for SurvivorError {
 pub fn save_from(dir: &Path, to: &mut File) -> Result<Option<String>, SurvivorError> {
     let empty = || SurvivorError::Empty(dir.to_owned());
     let opening = Opening::begin_reading(dir)?;
+    let has_log_end = boot::check_has_log_end(dir, &opening);
     let superblock = opening.superblock().clone();
     let cluster = superblock.identity.cluster;
     // A restore refuses a clock that is earlier than `taken`. So a clock that was set back must not
@@ -90,7 +91,7 @@ pub fn save_from(dir: &Path, to: &mut File) -> Result<Option<String>, SurvivorEr
     to.rewind()?;
     to.write_all(&header.encode())?;
     let warning = |error| format!("{error}. The backup may lack the last changes of this server");
-    Ok(log.check_end().err().map(warning))
+    Ok(log.check_end().and(has_log_end).err().map(warning))
 }
 
 /// When the log in the data directory `dir` was last written, since 1970.
