@@ -280,3 +280,17 @@ fn a_backup_and_doctor_tell_what_is_wrong_with_the_file_of_the_end() {
     fs::remove_file(data.join("log-end")).expect("it is there");
     assert_told("log-end is missing");
 }
+
+#[test]
+fn a_server_that_starts_with_its_line_to_join_names_its_lost_token_key() {
+    let mut server = founded();
+    server.kill(1);
+    let (data, address) = (server.data(1), server.http(1).to_string());
+    fs::remove_file(data.join("token.key")).expect("it is there");
+    let mut serve = Command::new(tenure());
+    serve.args(["serve", "--listen", &address, "--join", &address, "--data"]);
+    server.start_by(1, serve.arg(&data));
+    let (code, output) = server.ended(1);
+    assert_eq!(code, Some(78), "{output}");
+    assert!(output.contains("token.key does not exist"), "{output}");
+}

@@ -128,6 +128,14 @@ fn token_key(serve: &Serve, data: &Path, origin: &ClusterSource) -> Result<Token
     match (&serve.token_key, origin) {
         (Some(file), _) => Ok(TokenKey::Shared(file.clone())),
         (None, ClusterSource::Join(join)) if join.needs_key(data, serve.require_keys) => {
+            if data.join("superblock").exists() {
+                let own = TokenKey::own(data);
+                let key = own.path().display();
+                return Err(Exit::config(format!(
+                    "token key {key} does not exist: put it back, or copy it from another server. If it is \
+                     in another place, add --token-key FILE"
+                )));
+            }
             let what = "--join needs --token-key FILE: copy this file from another member";
             Err(Exit::usage(what))
         }
