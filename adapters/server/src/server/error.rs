@@ -11,6 +11,7 @@ use std::io;
 use std::path::PathBuf;
 use tenure_core::bootstrap::OtherList;
 use tenure_core::config::{ConfigError, FormError};
+use tenure_core::wal::superblock::SuperblockError;
 use tenure_disk::DiskError;
 use tenure_rt::tls::IssueError;
 use tenure_tcp::BootstrapError;
@@ -120,6 +121,11 @@ fn way_back(error: &DiskError) -> &'static str {
             ". If a member serves, replace this server: `tenure member replace`. Otherwise stop all, empty \
              their data directories, and start them again"
         }
+        // The data is whole, and the error asks for a newer program.
+        DiskError::Superblock(
+            _,
+            SuperblockError::Version { .. } | SuperblockError::Level { .. },
+        ) => "",
         error if error.is_damage() => {
             ". If a majority of the servers runs, replace this one: `tenure member replace`. Otherwise save \
              what a server has left with `tenure snapshot save FILE --data DIR`, and restore that or an \

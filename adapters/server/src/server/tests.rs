@@ -1,9 +1,11 @@
-use super::Listening;
+use super::{Listening, StartError};
 use crate::security::Security;
 use crate::settings::Settings;
 use crate::web::Web;
 use std::net::{Ipv4Addr, SocketAddr};
 use tenure_core::node::{Second, Secrets};
+use tenure_core::wal::superblock::SuperblockError;
+use tenure_disk::DiskError;
 use tenure_rt::block_on;
 use tenure_rt::net::Listener;
 use tenure_rt::tls::Given;
@@ -35,4 +37,18 @@ fn a_token_key_that_changes_during_the_start_counts_for_certificates_too() {
     // This is the oldest authority whose certificates it accepts.
     let named = |security: Security| security.keyring(&after, false).authority;
     assert_eq!(named(security), named(secure(&after)));
+}
+
+#[test]
+fn data_of_a_newer_version_is_not_treated_as_damaged() {
+    let message = |error| StartError::from(DiskError::Superblock("data".into(), error)).to_string();
+    for newer in [
+        SuperblockError::Version { found: 9 },
+        SuperblockError::Level { found: 9 },
+    ] {
+        let message = message(newer);
+        assert!(message.ends_with("a newer version of Tenure"), "{message}");
+    }
+    let damaged = message(SuperblockError::QuorumLost { readable: 0 });
+    assert!(damaged.contains("tenure member replace"), "{damaged}");
 }
