@@ -158,6 +158,13 @@ impl Server {
         self
     }
 
+    /// Its output, once it has read its log.
+    pub(crate) fn output_of_start(&self) -> String {
+        let is_read = |line: &str| line.contains("the log is being checked").then_some(());
+        self.process.line(PATIENCE, "it has read its log", is_read);
+        self.process.output()
+    }
+
     /// Stops the server, as an operator does.
     pub(crate) fn stop(mut self) {
         self.process.signal(Signal::TERM);

@@ -24,6 +24,19 @@ fn a_log_alone_opens() {
 }
 
 #[test]
+fn only_the_first_start_warns_that_the_end_of_the_log_is_unknown() {
+    for release in Release::all() {
+        let (store, address) = (Store::of(release, "log"), own_address());
+        for is_first in [true, false] {
+            let server = Server::alone(&store, address).ready();
+            let output = server.output_of_start();
+            assert_eq!(output.contains("log-end is missing"), is_first, "{output}");
+            server.stop();
+        }
+    }
+}
+
+#[test]
 fn a_snapshot_and_the_log_behind_it_open() {
     for release in Release::all() {
         opens_whole(release, "snapshot");

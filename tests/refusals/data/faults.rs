@@ -222,10 +222,39 @@ fn a_server_that_has_lost_what_it_agreed_to_found_does_not_start() {
     }
 }
 
+/// The one file that exists only after a restored cluster has replaced this one.
+#[test]
+fn a_replaced_server_starts_only_without_the_file_that_says_so() {
+    let mut server = founded();
+    let (fence, _) = take(&server, "x");
+    server.kill(1);
+    let (file, foreign) = (
+        server.data(1).join("superseded"),
+        server.path().join("foreign"),
+    );
+    fs::write(&foreign, "2".repeat(32)).expect("there is room");
+    // The first fault comes last: it removes the file.
+    for fault in FAULTS.into_iter().rev() {
+        fs::write(&file, "1".repeat(32)).expect("there is room");
+        fault.apply(&file, &foreign);
+        if file.exists() {
+            let (code, output) = start(&mut server, &[]).expect_err("it is replaced");
+            assert_eq!(code, Some(78), "{fault:?}: {output}");
+            assert!(output.contains("/superseded instead"), "{output}");
+        }
+    }
+    start(&mut server, &[]).expect("it starts");
+    assert_eq!(holder_of(&server, "x"), Some(fence));
+}
+
 #[test]
 fn the_manual_names_every_file() {
     let manual = include_str!("../../../docs/DEPLOYING.md");
-    for (row, _) in ROWS.iter().filter(|(row, _)| !row.contains('/')) {
+    let rows = ROWS
+        .iter()
+        .map(|(row, _)| *row)
+        .filter(|row| !row.contains('/'));
+    for row in rows.chain(["founding", "superseded"]) {
         let is_named = |end| manual.contains(&format!("\n| `{row}{end}"));
         assert!(is_named("`") || is_named("/`"), "{row}");
     }
