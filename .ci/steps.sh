@@ -100,7 +100,16 @@ cargo_test() {
     --config "target.'cfg(unix)'.runner = ['$PWD/.ci/test-runner']" "$@"
 }
 
-build() { cargo_test -q --no-run; }
+# Cargo compares only the times of files, and tests have the path of their checkout built in. So what another checkout
+# has built in this cache must go.
+forget_other_checkout() {
+  local mark="$CARGO_TARGET_DIR/checkout" profile
+  [ "$(cat "$mark" 2>/dev/null)" != "$PWD" ] || return 0
+  for profile in ci dev; do cargo clean -q --workspace --profile "$profile" || return; done
+  echo "$PWD" >"$mark"
+}
+
+build() { forget_other_checkout && cargo_test -q --no-run; }
 
 # Runs a command while the processor has nothing else to do, so that it delays no test.
 when_idle() { nice -n 19 "$@"; }
