@@ -25,6 +25,7 @@ pub(super) struct ClientAuthorities {
 #[derive(Debug)]
 struct RevocationList {
     list: CertRevocationList<'static>,
+    signed: Signed,
     /// The key of the anchor that signed it. Without one, it counts for every issuer of its name.
     signer: Option<PublicKey>,
 }
@@ -48,15 +49,24 @@ impl RevocationList {
         let mut anchors = anchors.iter();
         let signer = anchors.find(|anchor| anchor.has_signed(list.issuer(), &signed));
         let signer = signer.map(|anchor| anchor.key().clone());
-        Ok(Self { list, signer })
+        Ok(Self {
+            list,
+            signed,
+            signer,
+        })
     }
 
-    /// Whether it names the certificate with this issuer and serial number. `is_issuer` tells the
-    /// key of the issuer from those of other authorities with the same name.
-    fn names(&self, issuer: &[u8], serial: &[u8], is_issuer: impl Fn(&PublicKey) -> bool) -> bool {
-        self.list.issuer() == issuer
-            && !matches!(self.list.find_serial(serial), Ok(None))
-            && self.signer.as_ref().is_none_or(is_issuer)
+    fn has_serial(&self, serial: &[u8]) -> bool {
+        !matches!(self.list.find_serial(serial), Ok(None))
+    }
+
+    /// Whether it is a list of the authority with this name and one of these keys. Some tools encode
+    /// the name in a list otherwise than in the certificates: then the signature decides.
+    fn is_of(&self, name: &[u8], keys: &[&PublicKey]) -> bool {
+        match self.list.issuer() == name {
+            true => self.signer.as_ref().is_none_or(|key| keys.contains(&key)),
+            false => keys.iter().any(|key| self.signed.is_signed_by(key)),
+        }
     }
 }
 
@@ -115,10 +125,12 @@ impl ClientAuthorities {
         let leaf: &Cert<'_> = path.end_entity();
         let mut issuer_key = spki_for_anchor(path.anchor());
         for one in path.intermediate_certificates().rev().chain([leaf]) {
-            let is_issuer = |key: &PublicKey| *key == issuer_key;
-            let mut lists = self.lists.iter();
+            let mut lists = self
+                .lists
+                .iter()
+                .filter(|list| list.has_serial(one.serial()));
             if self.revoked_keys.contains(&issuer_key)
-                || lists.any(|list| list.names(one.issuer(), one.serial(), is_issuer))
+                || lists.any(|list| list.is_of(one.issuer(), &[&issuer_key]))
             {
                 return Err(Error::CertRevoked);
             }
@@ -130,14 +142,12 @@ impl ClientAuthorities {
 
 fn revoked_keys(anchors: &[Certificate], lists: &[RevocationList]) -> Vec<PublicKey> {
     let is_listed = |anchor: &&Certificate| {
-        let is_issuer = |key: &PublicKey| {
-            let mut owners = anchors.iter().filter(|other| other.key() == key);
-            owners.any(|owner| owner.has_issued(anchor))
-        };
-        let mut lists = lists.iter();
-        // A root has no issuer. Its serial number may also be that of a certificate that it signed.
-        lists.any(|list| list.names(anchor.issuer(), anchor.serial(), is_issuer))
-            && !anchor.has_issued(anchor)
+        let mut lists = lists.iter().filter(|list| list.has_serial(anchor.serial()));
+        lists.any(|list| {
+            let keys = issuer_keys(anchor, anchors);
+            // A root has no issuer. Its serial number may also be that of a certificate that it signed.
+            !keys.contains(&anchor.key()) && list.is_of(anchor.issuer(), &keys)
+        })
     };
     let (mut revoked, mut others): (Vec<_>, Vec<_>) = anchors.iter().partition(is_listed);
     let mut keys = Vec::new();
@@ -146,4 +156,10 @@ fn revoked_keys(anchors: &[Certificate], lists: &[RevocationList]) -> Vec<Public
         keys.push(issuer.key().clone());
     }
     keys
+}
+
+/// The keys of the anchors that have issued `anchor`.
+fn issuer_keys<'a>(anchor: &Certificate, anchors: &'a [Certificate]) -> Vec<&'a PublicKey> {
+    let issuers = anchors.iter().filter(|other| other.has_issued(anchor));
+    issuers.map(Certificate::key).collect()
 }

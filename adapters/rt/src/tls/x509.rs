@@ -27,6 +27,7 @@ fn content(element: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// A certificate or a revocation list, with its signature.
+#[derive(Debug)]
 pub(super) struct Signed {
     body: Vec<u8>,
     algorithm: Vec<u8>,

@@ -3,7 +3,10 @@
 use super::{Company, Pair};
 use crate::clock;
 use crate::tls::{Given, GivenError, pem};
-use rcgen::{CustomExtension, DistinguishedName, DnType, date_time_ymd};
+use rcgen::{
+    CertificateParams, CustomExtension, DistinguishedName, DnType, DnValue, Issuer, KeyPair,
+    date_time_ymd,
+};
 
 const REVOKED: &str = "the certificate of web is revoked";
 
@@ -76,6 +79,34 @@ fn each_list_counts_for_the_key_that_signed_it() {
     assert_eq!(name([&[&old.pem, &revoking], &[]], &of_old, &[]), REVOKED);
     // The list of a removed authority may stay.
     assert_eq!(name([&[&new.pem], &[&other]], &of_new, &[]), "web");
+}
+
+/// The same authority, with its name as a `PrintableString`.
+fn encoded_otherwise(company: &Company, name: &str) -> Company {
+    let key = KeyPair::from_pem(&company.issuer.key().serialize_pem()).expect("it is a key");
+    let name = DnValue::PrintableString(name.try_into().expect("it is printable"));
+    let mut params = CertificateParams::default();
+    params.distinguished_name.push(DnType::CommonName, name);
+    Company {
+        issuer: Issuer::new(params, key),
+        pem: company.pem.clone(),
+    }
+}
+
+#[test]
+fn a_list_counts_however_it_encodes_the_name_of_its_issuer() {
+    let top = Company::new("top");
+    let middle = Company::below("middle", Some(&top));
+    let (web, chain) = (middle.sign(|_| {}), [middle.pem.as_str()]);
+    let bundles: [&[&str]; 2] = [&[&top.pem], &[&top.pem, &middle.pem]];
+    for bundle in bundles {
+        for (company, its_name) in [(&top, "top"), (&middle, "middle")] {
+            let list = encoded_otherwise(company, its_name).revoked();
+            assert_eq!(name([bundle, &[&list]], &web, &chain), REVOKED);
+        }
+        let foreign = Company::new("other").revoked();
+        assert_eq!(name([bundle, &[&foreign]], &web, &chain), "web");
+    }
 }
 
 #[test]
