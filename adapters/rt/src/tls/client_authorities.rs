@@ -152,14 +152,21 @@ fn revoked_keys(anchors: &[Certificate], lists: &[RevocationList]) -> Vec<Public
     let (mut revoked, mut others): (Vec<_>, Vec<_>) = anchors.iter().partition(is_listed);
     let mut keys = Vec::new();
     while let Some(issuer) = revoked.pop() {
-        revoked.extend(others.extract_if(.., |other| issuer.has_issued(other)));
+        revoked.extend(others.extract_if(.., |other| {
+            issuer_keys(other, anchors).contains(&issuer.key())
+        }));
         keys.push(issuer.key().clone());
     }
     keys
 }
 
-/// The keys of the anchors that have issued `anchor`.
+/// The keys of the anchors that may have issued `anchor`. Its signature need not be one that can be
+/// verified, since no client's chain depends on it. Then each anchor with the issuer's name counts.
 fn issuer_keys<'a>(anchor: &Certificate, anchors: &'a [Certificate]) -> Vec<&'a PublicKey> {
-    let issuers = anchors.iter().filter(|other| other.has_issued(anchor));
-    issuers.map(Certificate::key).collect()
+    let named = anchors
+        .iter()
+        .filter(|other| other.has_name(anchor.issuer()));
+    let (proved, others): (Vec<_>, Vec<_>) = named.partition(|other| other.has_issued(anchor));
+    let issuers = if proved.is_empty() { others } else { proved };
+    issuers.into_iter().map(Certificate::key).collect()
 }

@@ -107,9 +107,14 @@ impl Certificate {
         &self.key
     }
 
+    /// Whether its subject is this name of an issuer.
+    pub(super) fn has_name(&self, name: &[u8]) -> bool {
+        content(&self.subject).is_some_and(|subject| subject == name)
+    }
+
     /// Whether the owner of this certificate signed something that names this issuer.
     pub(super) fn has_signed(&self, issuer: &[u8], signed: &Signed) -> bool {
-        content(&self.subject).is_some_and(|name| name == issuer) && signed.is_signed_by(&self.key)
+        self.has_name(issuer) && signed.is_signed_by(&self.key)
     }
 
     pub(super) fn has_issued(&self, other: &Self) -> bool {

@@ -60,6 +60,21 @@ fn a_revoked_authority_proves_nothing_wherever_its_certificate_is() {
     assert_eq!(name([bundles[1], &[&top.revoked()]], &other, &[]), "web");
 }
 
+/// No key in the file verifies the certificates of `middle` and `low`, as if they were signed with
+/// SHA-1.
+#[test]
+fn an_authority_is_revoked_also_if_its_signature_cannot_be_verified() {
+    let top = Company::new("top");
+    let middle = Company::below("middle", Some(&Company::new("top")));
+    let low = Company::below("low", Some(&Company::new("middle")));
+    let bundle: &[&str] = &[&top.pem, &middle.pem, &low.pem];
+    for issuer in [&middle, &low] {
+        let web = issuer.sign(|_| {});
+        assert_eq!(name([bundle, &[&top.list_of(8)]], &web, &[]), "web");
+        assert_eq!(name([bundle, &[&top.revoked()]], &web, &[]), REVOKED);
+    }
+}
+
 #[test]
 fn each_list_counts_for_the_key_that_signed_it() {
     let (old, new) = (Company::new("ours"), Company::new("ours"));
