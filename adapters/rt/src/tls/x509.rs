@@ -4,7 +4,7 @@ use super::algorithms;
 use rustls::pki_types::SubjectPublicKeyInfoDer;
 use std::time::Duration;
 use webpki::RawPublicKeyEntity;
-use yasna::tags::{TAG_INTEGER, TAG_UTCTIME};
+use yasna::tags::{TAG_BMPSTRING, TAG_INTEGER, TAG_UTCTIME};
 use yasna::{ASN1Result, BERReader, Tag, parse_der};
 
 /// The identifier of a common name (X.520).
@@ -138,9 +138,21 @@ impl Certificate {
         });
         let mut attributes = sets.ok()?.into_iter().flatten();
         let (_, name) = attributes.rfind(|(id, _)| *id.components() == COMMON_NAME)?;
-        let name = String::from_utf8(name.value().to_vec()).ok();
+        let name = match name.tag() {
+            TAG_BMPSTRING => from_utf16(name.value()),
+            _ => String::from_utf8(name.value().to_vec()).ok(),
+        };
         name.filter(|name| !name.is_empty())
     }
+}
+
+/// The text of a `BMPString`. Read as UTF-8, its bytes could spell another name.
+fn from_utf16(bytes: &[u8]) -> Option<String> {
+    let (units, []) = bytes.as_chunks::<2>() else {
+        return None;
+    };
+    let units = units.iter().copied().map(u16::from_be_bytes);
+    char::decode_utf16(units).map(Result::ok).collect()
 }
 
 fn time(reader: BERReader<'_, '_>) -> ASN1Result<Duration> {

@@ -40,6 +40,17 @@ fn the_user_is_the_common_name_whatever_other_attributes_contain() {
 }
 
 #[test]
+fn a_common_name_is_read_in_its_own_encoding() {
+    let ours = Company::new("ours");
+    // The bytes of the second name spell "deploy".
+    for text in ["alice", "\u{6465}\u{706c}\u{6f79}"] {
+        let wide = DnValue::BmpString(text.try_into().expect("it is in the basic plane"));
+        let client = ours.sign(|params| params.distinguished_name.push(DnType::CommonName, wide));
+        assert_eq!(name([&[&ours.pem], &[]], &client, &[]), text);
+    }
+}
+
+#[test]
 fn a_revoked_authority_proves_nothing_wherever_its_certificate_is() {
     let top = Company::new("top");
     let middle = Company::below("middle", Some(&top));
