@@ -148,8 +148,9 @@ pub(crate) async fn invite(context: Context, fields: Box<InviteParams>) -> Answe
 
 /// Withdraws an invitation.
 pub(crate) async fn uninvite(context: Context, fields: Box<Uninvite>) -> Answered {
-    let digest = |secret: String| to_hex(&hash_of(&Invitation::digits_of(&secret)));
-    let begins = fields.secret.map(digest).or(fields.secret_hash);
+    let digest = |secret: String| hash_of(&Invitation::digits_of(&secret));
+    let hash = fields.secret.map(digest);
+    let begins = hash.map(|hash| to_hex(&hash)).or(fields.secret_hash);
     let detail = "name the invitation by its `secret` or `secret_hash`";
     let begins = begins.ok_or_else(|| Problem::missing("secret", detail))?;
     let change = |shared: &Shared| {
@@ -157,7 +158,7 @@ pub(crate) async fn uninvite(context: Context, fields: Box<Uninvite>) -> Answere
         let mut found = invites.filter(|hash| to_hex(hash).starts_with(&begins));
         match (found.next(), found.next()) {
             (Some(secret_hash), None) => Ok(Change::Uninvite { secret_hash }),
-            (None, _) => Err(Problem::not_found("there is no such invitation")),
+            (None, _) => Err(no_open_invitation(shared, hash)),
             (Some(_), Some(_)) => Err(Problem::bad_value(
                 "secret_hash",
                 "several invitations match: give more digits",
@@ -165,6 +166,20 @@ pub(crate) async fn uninvite(context: Context, fields: Box<Uninvite>) -> Answere
         }
     };
     context.configure(fields.by, change).await
+}
+
+/// Why the invitation with this hash cannot be withdrawn. A used one may still give the token key to
+/// its server, so it is not called unknown.
+fn no_open_invitation(shared: &Shared, hash: Option<[u8; 32]>) -> Problem {
+    let used = hash.and_then(|hash| shared.used_invite(&hash));
+    let user = used.and_then(|used| shared.member(used.node));
+    let Some(observer) = user.filter(|member| member.role == Role::Observer) else {
+        return Problem::not_found("there is no such invitation");
+    };
+    let node = observer.node;
+    Problem::not_found(format!(
+        "server {node} has used this invitation, and can use it again until it expires. To end that, run tenure member remove {node}"
+    ))
 }
 
 /// Gives a server the data for its first start. The server has the secret of an invitation, or an

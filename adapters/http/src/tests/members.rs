@@ -114,6 +114,21 @@ fn an_invitation_can_be_taken_back_and_ask_for_approval() {
 }
 
 #[test]
+fn a_used_invitation_is_withdrawn_by_removing_its_server() {
+    test(async {
+        let world = World::real().await;
+        let proof = format!("secret={}", invite(&world, "role=observer").await);
+        assert_eq!(join(&world, &proof).await.status, 200);
+        let got = world.post(&format!("/v1/members:uninvite?{proof}")).await;
+        got.is_problem(404, "not-found", None);
+        assert!(got.text.contains("tenure member remove 2"), "{}", got.text);
+        let got = world.ask(Method::DELETE, "/v1/members/2", &[], "").await;
+        assert_eq!(got.status, 200, "{}", got.text);
+        assert_eq!(join(&world, &proof).await.str("code"), "invitation-used");
+    });
+}
+
+#[test]
 fn an_operator_adds_changes_and_removes_members() {
     test(async {
         let world = World::real().await;
