@@ -6,6 +6,7 @@ use crate::service::LockService;
 use crate::views::{Held, Lock, Verdict};
 use documents::{fence_of, holder_of, holders_of, lock_of};
 use serde_json::Value;
+use std::fmt;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -47,6 +48,18 @@ pub struct Http {
     /// The index of the server that answered last.
     at: Arc<AtomicUsize>,
     key: Option<PrivateKey>,
+    api_key: Option<ApiKey>,
+    dialer: Dialer,
+}
+
+/// The API key of a user, which `Debug` does not show.
+#[derive(Clone)]
+struct ApiKey(Arc<str>);
+
+impl fmt::Debug for ApiKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("ApiKey(..)")
+    }
 }
 
 impl Http {
@@ -64,7 +77,28 @@ impl Http {
             servers,
             at: Arc::default(),
             key: None,
+            api_key: None,
+            dialer: Dialer::PLAIN,
         })
+    }
+
+    /// The same cluster, as the user of this API key. The key also proves the servers, over TLS.
+    /// Without one, only servers on loopback that require no key can be used.
+    ///
+    /// # Errors
+    ///
+    /// The text is not an API key.
+    pub fn with_api_key(mut self, api_key: &str) -> Result<Self, Error> {
+        let is_plain = |secret: &str| secret.bytes().all(|byte| byte.is_ascii_alphanumeric());
+        let halves = api_key
+            .strip_prefix("tnr_")
+            .and_then(|rest| rest.split_once('_'));
+        let halves = halves.filter(|(secret, _)| is_plain(secret));
+        let dialer = halves.and_then(|(_, authority)| Dialer::trusting(authority));
+        let why = "this is not an API key: use one that `tenure user add` printed";
+        self.dialer = dialer.ok_or_else(|| Error::Invalid(why.to_owned()))?;
+        self.api_key = Some(ApiKey(api_key.into()));
+        Ok(self)
     }
 
     /// The same cluster, with grants bound to this key, so that only its owner can renew and
@@ -101,6 +135,8 @@ impl Http {
     /// of this client are safe to repeat. Once a request may have taken effect, a later try that
     /// did not does not change that outcome.
     async fn ask(&self, ask: Ask<'_>, patience: Duration) -> Result<Value, Error> {
+        let api_key = self.api_key.as_ref().map(|key| &*key.0);
+        let ask = Ask { api_key, ..ask };
         let until = clock::now().plus(patience);
         let (mut outcome, mut why) = (Outcome::NotApplied, "no server answered in time".to_owned());
         for attempt in 1.. {
@@ -110,7 +146,7 @@ impl Http {
                 break;
             }
             // Boxed, since callers keep many of these calls in one future.
-            let answer = Box::pin(ask_ready(&self.servers[at], &ask));
+            let answer = Box::pin(ask_ready(&self.dialer, &self.servers[at], &ask));
             let answer = clock::timeout(left, answer).await;
             match answer {
                 Some(Ok((200, document))) => return Ok(document),
@@ -158,21 +194,21 @@ impl Http {
 
 /// Sends a request to a server, and gives up if the server stops being ready: it may hang, or be
 /// disconnected from the others.
-async fn ask_ready(server: &str, ask: &Ask<'_>) -> io::Result<(u16, Value)> {
+async fn ask_ready(dialer: &Dialer, server: &str, ask: &Ask<'_>) -> io::Result<(u16, Value)> {
     select! {
         biased;
-        answer = ask_at(&Dialer::PLAIN, server, ask) => answer,
-        () = is_not_ready(server) => Err(io::Error::other("the server does not answer")),
+        answer = ask_at(dialer, server, ask) => answer,
+        () = is_not_ready(dialer, server) => Err(io::Error::other("the server does not answer")),
     }
 }
 
 /// Returns when a server that is slow to answer does not report that it is ready.
-async fn is_not_ready(server: &str) {
+async fn is_not_ready(dialer: &Dialer, server: &str) {
     let mut pause = SILENCE;
     loop {
         clock::sleep(pause).await;
         let ready = Ask::get("/readyz");
-        let said = clock::timeout(READY_PATIENCE, ask_at(&Dialer::PLAIN, server, &ready)).await;
+        let said = clock::timeout(READY_PATIENCE, ask_at(dialer, server, &ready)).await;
         let serves = match said {
             Some(Ok((200, _))) => true,
             // The server has a quorum and refuses only new work. It goes on with requests that it

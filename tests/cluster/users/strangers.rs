@@ -8,6 +8,7 @@ use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 use std::process::{Command, Output};
+use tenure_service::{Claim, LockService as _};
 use tenure_tests::binary::{can_run_program, tenure, tests};
 use tenure_tests::http::{Http, Response};
 use tenure_tests::loopback::own_address;
@@ -160,6 +161,23 @@ fn a_server_that_requires_keys_serves_no_local_program_without_one() {
     assert!(!run(&mut take()).status.success());
     let key = server.operate(&["user", "add", "ci", "--allow", "lock a"]);
     assert_done(&run(take().env("TENURE_API_KEY", key)));
+}
+
+#[test]
+fn the_service_over_http_proves_its_user_and_the_server_by_an_api_key() {
+    let server = Server::start("require_keys = true", |_| {});
+    let key = server.operate(&["user", "add", "ci", "--allow", "lock a"]);
+    let keyless = tenure_service::Http::new([server.http().to_string()]).expect("there is one");
+    assert!(keyless.clone().with_api_key("tnr_a").is_err());
+    let service = keyless.clone().with_api_key(&key).expect("it is a key");
+    assert!(!format!("{service:?}").contains(&key));
+    let claim = || Claim::new("a").expect("it is a name");
+    tenure_rt::block_on(async {
+        assert!(keyless.acquire(claim()).await.is_err());
+        let held = service.acquire(claim()).await.expect("it is free");
+        service.release(&held).await.expect("it is held");
+    })
+    .expect("there is a runtime");
 }
 
 #[test]
