@@ -79,6 +79,16 @@ test("a key that is removed or has expired ends the visit, and the page says why
   await context.close();
 });
 
+test("the links to the servers keep the scheme of the page", async () => {
+  const context = await browser.newContext(OF_ANY_AUTHORITY);
+  const page = await context.newPage();
+  await page.goto(`${secure.base}/ui#/cluster`);
+  await logIn(page, await secure.tenure("user", "add", "viewer", "--admin"));
+  const link = page.getByRole("table").getByRole("link", { name: "1", exact: true });
+  assert.equal(await link.evaluate((anchor) => anchor.href), `${secure.base}/ui`);
+  await context.close();
+});
+
 test("a server without TLS asks for no login", async () => {
   const page = await openPage(browser, plain, "cluster");
   await page.getByRole("heading", { name: "Cluster" }).waitFor();
