@@ -77,7 +77,8 @@ pub(crate) async fn owner(
         }
         ClusterSource::Join(how) => {
             let ours = known_key(settings)?;
-            let joined = join::join(how, &settings.member, ours.as_ref()).await?;
+            let joined =
+                join::join(how, &settings.member, ours.as_ref(), settings.require_keys).await?;
             if let (None, Some(told), TokenKey::Own(path)) =
                 (&ours, &joined.token_key, &settings.token_key)
             {

@@ -85,10 +85,11 @@ pub(crate) async fn join(
     how: &Join,
     member: &Member,
     ours: Option<&Secrets>,
+    requires_keys: bool,
 ) -> Result<Joined, JoinError> {
     let proof = proof(how.proof.as_ref().ok_or(JoinError::Unproved)?)?;
     let dialer = match ours {
-        Some(secrets) => Security::new(secrets, member, false, Given::default())?.dialer(),
+        Some(secrets) => Security::new(secrets, member, requires_keys, Given::default())?.dialer(),
         None if proof.0 == "secret" => {
             let authority = proof.1.get(32..).unwrap_or_default();
             Dialer::trusting(authority).unwrap_or(Dialer::PLAIN)

@@ -285,3 +285,23 @@ fn a_server_that_joins_by_the_printed_line_requires_keys_too() {
     let answer = ask(at, "GET", "/v1/me", None);
     assert_eq!(answer.status, 401, "{answer:?}");
 }
+
+#[test]
+fn a_server_that_was_added_joins_a_cluster_that_requires_keys() {
+    let first = Server::start("require_keys = true", |_| {});
+    let (folder, host) = (first.folder.path().join("second"), own_address());
+    let peer = format!("peer={host}:7602");
+    let (client, http) = (format!("client={host}:7601"), format!("http={host}:7600"));
+    first.operate(&["member", "add", &peer, &client, &http]);
+    let settings = format!(
+        "require_keys = true\ntoken_key = \"../data/token.key\"\n\
+         [join]\naddresses = [\"{}\"]\nid = 2",
+        first.http()
+    );
+    fs::create_dir(&folder).expect("there is room");
+    write_config(&folder, &settings, host);
+    let mut command = first.tenure(&["serve", "--config", "second/tenure.toml"]);
+    let second = Process::start(command.env("TENURE_LOG", "info"));
+    let follows = |line: &str| line.contains("this server follows").then_some(());
+    second.line(PATIENCE, "it joins", follows);
+}
