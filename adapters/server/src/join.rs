@@ -89,7 +89,9 @@ pub(crate) async fn join(
 ) -> Result<Joined, JoinError> {
     let proof = proof(how.proof.as_ref().ok_or(JoinError::Unproved)?)?;
     let dialer = match ours {
-        Some(secrets) => Security::new(secrets, member, requires_keys, Given::default())?.dialer(),
+        Some(secrets) => Security::new(secrets, member, requires_keys, Given::default())?
+            .requiring_keys(requires_keys)
+            .dialer(),
         None if proof.0 == "secret" => {
             let authority = proof.1.get(32..).unwrap_or_default();
             Dialer::trusting(authority).unwrap_or(Dialer::PLAIN)

@@ -20,7 +20,7 @@ pub(crate) struct Security {
     given: Given,
     /// Whether this server's own ports use TLS.
     speaks_tls: bool,
-    allows_plain_http: bool,
+    requires_keys: bool,
 }
 
 impl Security {
@@ -43,13 +43,14 @@ impl Security {
             authorities,
             given,
             speaks_tls,
-            allows_plain_http: false,
+            requires_keys: false,
         })
     }
 
-    /// See [`TlsAcceptor::with_plain_http`].
-    pub(crate) const fn with_plain_http(mut self, is_allowed: bool) -> Self {
-        self.allows_plain_http = is_allowed;
+    /// Whether programs on this machine must prove who they are. Then they may use the HTTP port
+    /// without TLS: see [`TlsAcceptor::with_plain_http`].
+    pub(crate) const fn requiring_keys(mut self, requires_keys: bool) -> Self {
+        self.requires_keys = requires_keys;
         self
     }
 
@@ -57,12 +58,14 @@ impl Security {
     pub(crate) fn acceptor(&self, port: Port) -> Option<TlsAcceptor> {
         let acceptor = || TlsAcceptor::new(&self.server, &self.given, port);
         let acceptor = self.speaks_tls.then(acceptor)?;
-        Some(acceptor.with_plain_http(self.allows_plain_http))
+        Some(acceptor.with_plain_http(self.requires_keys))
     }
 
     /// Connects to the other servers. On the same machine they use TLS only if this server does.
+    /// If it requires keys they must, since nothing else proves that a program is a server.
     pub(crate) fn dialer(&self) -> Dialer {
         let on_loopback = match self.speaks_tls {
+            true if self.requires_keys => OnLoopback::Tls,
             true => OnLoopback::Either,
             false => OnLoopback::Plain,
         };
@@ -98,5 +101,34 @@ impl Security {
         let mut keyring = Keyring::new(secrets, named.to_string().into(), secure);
         keyring.signer = self.authorities.id().to_string().into();
         keyring
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Given, Member, Secrets, Security};
+    use tenure_rt::net::Listener;
+    use tenure_rt::{block_on, spawn};
+
+    #[test]
+    fn a_server_that_requires_keys_takes_no_program_without_tls_for_a_member() {
+        let (secrets, member) = (Secrets::new([7; 32]), Member::default());
+        let security = Security::new(&secrets, &member, true, Given::default());
+        let security = security.expect("the key is good");
+        block_on(async {
+            let any = ([127, 0, 0, 1], 0).into();
+            let listener = Listener::bind(any).await.expect("a port is free");
+            let address = listener.local_addr().expect("it listens");
+            drop(spawn(async move {
+                loop {
+                    drop(listener.accept().await);
+                }
+            }));
+            for requires_keys in [false, true] {
+                let dialer = security.clone().requiring_keys(requires_keys).dialer();
+                assert_eq!(dialer.connect(address).await.is_err(), requires_keys);
+            }
+        })
+        .expect("there is a runtime");
     }
 }

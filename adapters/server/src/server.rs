@@ -388,7 +388,7 @@ impl Listening {
 
     fn security(&self, secrets: &Secrets, settings: &Settings) -> Result<Security, IssueError> {
         let security = Security::new(secrets, &settings.member, self.has_tls, self.given.clone())?;
-        Ok(security.with_plain_http(settings.require_keys))
+        Ok(security.requiring_keys(settings.require_keys))
     }
 
     const fn lobby(&self, dialer: Dialer) -> BootstrapListeners<'_> {
