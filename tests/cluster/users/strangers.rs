@@ -272,6 +272,26 @@ fn an_operator_finds_a_single_server_that_has_moved_by_its_file() {
 }
 
 #[test]
+fn doctor_reports_a_member_that_was_started_without_requiring_keys() {
+    let first = Server::start("require_keys = true", |_| {});
+    let at = SocketAddr::new(first.host, 7610);
+    let line = first.operate(&["member", "invite", "role=observer"]);
+    let line = line.replace("HOST:7600", &at.to_string());
+    let line = line.replace("--data DIR", "--data second");
+    let mut words: Vec<&str> = line.split(' ').skip(1).collect();
+    let mut second = Process::start(first.tenure(&words).env("TENURE_LOG", "info"));
+    let follows = |line: &str| line.contains("this server follows").then_some(());
+    second.line(PATIENCE, "it joins", follows);
+    second.kill();
+    words.retain(|word| *word != "--require-keys");
+    let _open = Process::start(&mut first.tenure(&words));
+    wait_until("doctor reports it", || {
+        let doctor = run(&mut first.tenure(&["doctor", "--root", "data"]));
+        said(&doctor).contains("server 2 serves clients without an API key")
+    });
+}
+
+#[test]
 fn a_server_that_joins_by_the_printed_line_requires_keys_too() {
     let first = Server::start("require_keys = true", |_| {});
     let at = SocketAddr::new(first.host, 7610);

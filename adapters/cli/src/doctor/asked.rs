@@ -7,15 +7,17 @@ use crate::args::{DEFAULT_ENDPOINTS, Service};
 use crate::cluster::ClusterState;
 use crate::exit::Exit;
 use crate::reach::{self, EndpointAnswer};
-use crate::web;
+use crate::web::{self, Ask};
 use serde::Deserialize;
 use serde_json::Value;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tenure_client::Servers;
 use tenure_core::ids::ClusterId;
+use tenure_core::values::Address;
 use tenure_rt::clock;
 use tenure_rt::net::resolve_all;
+use tenure_server::ask::text_at;
 
 /// How long a query for the configuration or the locks may take.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -118,8 +120,42 @@ pub(super) async fn checks(service: &Service) -> Vec<Check> {
     };
     let mut problems = other_clusters((cluster, known), &heard);
     problems.extend(unreachable(service, &heard, known, &found.servers).await);
+    problems.extend(without_keys(&found.servers).await);
     let answer = Check::good(GROUP, "the servers answer at the configured endpoints");
     [judge(&found), answer.unless(problems)].concat()
+}
+
+/// The servers on loopback that require no key, if another one there does.
+async fn without_keys(servers: &ClusterState) -> Vec<Check> {
+    let (mut open, mut does_any_require) = (Vec::new(), false);
+    let is_loopback = |http: &str| Address::parse(http).is_ok_and(|at| at.is_loopback());
+    for server in servers
+        .servers
+        .iter()
+        .filter(|server| is_loopback(&server.http))
+    {
+        // Only servers with TLS have a certificate.
+        let ask = Ask::get("/ca.crt");
+        match clock::timeout(PATIENCE, text_at(access::dialer(), &server.http, &ask)).await {
+            Some(Ok((200, _))) => does_any_require = true,
+            Some(Ok((404, _))) => open.push(server.id),
+            _ => {}
+        }
+    }
+    let check = |id: u64| {
+        Check::wrong(
+            GROUP,
+            format!("server {id} serves clients without an API key"),
+        )
+        .cause(
+            "other servers on loopback require keys, and this one was started without that setting",
+        )
+        .fix("restart it with --require-keys, or with `require_keys = true` in its file")
+    };
+    open.into_iter()
+        .filter(|_| does_any_require)
+        .map(check)
+        .collect()
 }
 
 /// The endpoints, and the data directory of `--root`, that belong to another cluster than `checked`.
