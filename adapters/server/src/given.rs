@@ -76,6 +76,13 @@ impl CertificateFolder {
         };
         std::fs::read_dir(path).map_err(|error| folder.unread("", error))?;
         folder.look()?;
+        let has_lists = folder
+            .used
+            .get(AUTHORITIES)
+            .is_some_and(|[_, lists]| !lists.is_empty());
+        if !has_lists && path.join(REVOKED).symlink_metadata().is_ok() {
+            tracing::warn!(folder = %path.display(), "crl.pem is empty or links to no file, so no certificate is revoked: write the lists into it, or remove it");
+        }
         if folder.used.is_empty() {
             tracing::warn!(folder = %path.display(), "the folder `tls` has none of tls.crt, tls.key, client-ca.crt and crl.pem");
         }

@@ -257,6 +257,12 @@ fn a_refused_certificate_or_invitation_is_told_why_and_logged() {
 }
 
 #[test]
+fn a_start_with_an_empty_revocation_list_is_logged() {
+    let empty = |folder: &Path| fs::write(folder.join("crl.pem"), "").expect("there is room");
+    Server::start("require_keys = true\ntls = \".\"", empty).logs("crl.pem is empty");
+}
+
+#[test]
 fn an_operator_finds_a_single_server_that_has_moved_by_its_file() {
     let mut server = Server::start("tls = \".\"", |_| {});
     server.logs("the folder `tls` has none of");
