@@ -5,7 +5,7 @@ use crate::exit::{Code, Exit};
 use crate::lock_commands::holders;
 use crate::shown;
 use serde_json::{Value, json};
-use std::fmt::Display;
+use std::fmt::{Display, Write as _};
 use std::io::{ErrorKind, IsTerminal as _, Write as _};
 use std::time::Duration;
 use tenure_client::{
@@ -255,8 +255,26 @@ pub(crate) fn mode(mode: Mode) -> String {
 /// Text from another client, without characters that could move the cursor or forge a line.
 pub(crate) fn text(bytes: impl AsRef<[u8]>) -> String {
     let text = String::from_utf8_lossy(bytes.as_ref());
-    let harmless = |letter: char| if letter.is_control() { '?' } else { letter };
+    let harmless = |letter: char| if disturbs_line(letter) { '?' } else { letter };
     text.chars().map(harmless).collect()
+}
+
+/// Whether a character ends a line, controls a terminal, or changes the direction of the text.
+pub(crate) fn disturbs_line(letter: char) -> bool {
+    letter.is_control() || matches!(letter, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// Escapes such characters outside of ASCII, which names of locks and JSON may contain. The escapes
+/// are valid in JSON, and the line ends and colours of this program stay.
+pub(crate) fn escaped(text: &str) -> String {
+    let mut safe = String::with_capacity(text.len());
+    for letter in text.chars() {
+        match !letter.is_ascii() && disturbs_line(letter) {
+            true => write!(safe, "\\u{:04x}", u32::from(letter)).expect("a string grows"),
+            false => safe.push(letter),
+        }
+    }
+    safe
 }
 
 /// A text of an answer, made safe by [`text`].
@@ -315,7 +333,7 @@ pub(crate) fn ordinal(place: u64) -> String {
 /// other programs do.
 pub(crate) fn line(text: impl Display) -> Result<(), Exit> {
     // Standard output gets the text in one piece, which saves system calls.
-    let text = text.to_string();
+    let text = escaped(&text.to_string());
     match writeln!(std::io::stdout(), "{text}") {
         Err(error) if error.kind() == ErrorKind::BrokenPipe => std::process::exit(BROKEN_PIPE),
         printed => printed.map_err(Exit::about(Code::System, "standard output")),

@@ -210,6 +210,32 @@ fn no_text_of_a_user_begins_a_line_of_the_log() {
     assert!(!all.contains(['\u{9b}', '\u{2028}']), "{all}");
 }
 
+#[test]
+fn no_text_of_a_user_turns_the_direction_of_a_terminal() {
+    let server = Server::start("", |_| {});
+    let odd = "a%E2%80%AEb%E2%80%A8c";
+    for path in [
+        format!("/v1/locks/{odd}?holder={odd}"),
+        format!("/v1/locks/plain?holder={odd}"),
+        format!("/v1/sessions?identifier={odd}"),
+    ] {
+        assert_eq!(ask(server.http(), "POST", &path, None).status, 200);
+    }
+    server.operate(&["user", "add", "ann", "--allow", "read a\u{202e}b*"]);
+    for command in [
+        "ls",
+        "ls --json",
+        "show plain",
+        "history plain",
+        "sessions",
+        "user ls",
+        "config history",
+    ] {
+        let shown = server.operate(&command.split(' ').collect::<Vec<_>>());
+        assert!(!shown.contains(['\u{202e}', '\u{2028}']), "{shown}");
+    }
+}
+
 /// Makes an authority and a certificate with a critical extension that servers do not support.
 fn odd_certificate(folder: &Path) {
     use rcgen::{CertificateParams, CustomExtension, KeyPair};

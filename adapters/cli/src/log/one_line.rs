@@ -1,5 +1,6 @@
 //! Keeps each event of the log within one line, whatever text of users it contains.
 
+use crate::print::disturbs_line;
 use std::fmt::Write as _;
 use std::io::{self, Write};
 
@@ -27,11 +28,6 @@ impl<W: Write> Write for OneLine<W> {
     fn flush(&mut self) -> io::Result<()> {
         self.0.flush()
     }
-}
-
-/// Whether a character ends a line, controls a terminal, or changes the direction of the text.
-fn disturbs_line(letter: char) -> bool {
-    letter.is_control() || matches!(letter, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 #[cfg(test)]

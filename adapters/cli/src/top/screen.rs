@@ -66,7 +66,12 @@ impl Screen {
         let mut out = Vec::new();
         for (row, text) in (0..).zip(lines) {
             let rest = Clear(ClearType::UntilNewLine);
-            queue!(out, MoveTo(0, row), Print(text), rest)?;
+            queue!(
+                out,
+                MoveTo(0, row),
+                Print(crate::print::escaped(text)),
+                rest
+            )?;
         }
         let mut terminal = io::stdout().lock();
         terminal.write_all(&out)?;
