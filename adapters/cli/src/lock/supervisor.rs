@@ -388,8 +388,9 @@ impl Supervisor {
             if signal == Signal::TERM && self.terminated == Terminated::ProcessGroup {
                 self.terminated = Terminated::None;
             }
-            // The keeper sends SIGCONT to this process alone.
-            if signal != Signal::CONT {
+            // The keeper sends SIGCONT to this process alone. The wrapper misses a SIGTSTP to the
+            // group if it is suspended first, since SIGCONT discards that signal.
+            if signal != Signal::CONT && signal != Signal::TSTP {
                 self.job.signal_wrapper(signal);
             }
         }

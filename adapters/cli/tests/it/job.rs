@@ -2,11 +2,12 @@
 //! held as long as the command runs.
 
 use crate::limits::words;
-use crate::process_tree::is_suspended;
-use crate::run::{Running, assert_fails, signal};
+use crate::process_tree::{helper_of, is_suspended};
+use crate::run::{Running, assert_fails, signal, signal_group};
 use crate::terminal::Terminal;
 use crate::verbs::{Service, is_alive, read, token_of, wait_until};
 use std::fs;
+use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
 /// An interactive shell in its own session, which gets Ctrl-C even if this test was started in the
@@ -46,6 +47,30 @@ fn a_stopped_command_keeps_its_lock_and_goes_on() {
     shell.wait_for("Stopped");
     shell.press("kill -HUP $$\n");
     service.good(&["acquire", "job", "--wait", "1m"]);
+}
+
+/// At Ctrl-Z the supervisor may suspend the wrapper before that has handled its own SIGTSTP.
+#[test]
+fn a_job_that_continues_is_not_suspended_again() {
+    let service = Service::start();
+    let script = "trap '' TSTP; sleep 600 & trap 'echo TSTP' TSTP; trap 'echo WINCH' WINCH; \
+                  echo began; until wait; do :; done";
+    let mut command = service.command(&["lock", "job", "--", "sh", "-c", script]);
+    let mut job = Running::run(command.process_group(0));
+    job.line_with("began");
+    let wrapper = job.child.id();
+    let supervisor = helper_of(wrapper, "tenure-supervisor").expect("it runs");
+    signal("-STOP", wrapper);
+    wait_until("the wrapper is suspended", || is_suspended(wrapper));
+    signal_group("-TSTP", wrapper);
+    job.line_with("TSTP");
+    wait_until("the supervisor has handled the signal", || {
+        read(&format!("/proc/{supervisor}/status")).contains("\nShdPnd:\t0000000000000000")
+    });
+    signal_group("-CONT", wrapper);
+    // This signal takes the same way as a second SIGTSTP would, and arrives after it.
+    signal("-WINCH", supervisor);
+    assert_eq!(job.lines_until("WINCH"), ["WINCH"]);
 }
 
 #[test]
