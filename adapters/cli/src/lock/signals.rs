@@ -93,8 +93,14 @@ impl SignalMatcher {
     }
 
     /// Records a signal of the wrapper. `timeout` signals first its child and then the whole group,
-    /// so two that come at once count as one.
+    /// so two that come at once count as one. As in the kernel, SIGCONT discards a SIGTSTP that is
+    /// still on its way.
     pub(super) fn on_reported(&mut self, signal: i32, now: HostTime) {
+        if signal == Signal::CONT.as_raw() {
+            let discarded = Signal::TSTP.as_raw();
+            self.reported.retain(|(other, _)| *other != discarded);
+            self.received.remove(&discarded);
+        }
         if !self.reported.iter().any(|(other, _)| *other == signal) {
             self.reported.push_back((signal, now.plus(DELIVERY_WINDOW)));
         }
@@ -127,7 +133,7 @@ impl SignalMatcher {
 
 #[cfg(test)]
 mod tests {
-    use super::{HostTime, SignalMatcher};
+    use super::{HostTime, Signal, SignalMatcher};
 
     const USR1: i32 = 10;
     const USR2: i32 = 12;
@@ -152,6 +158,18 @@ mod tests {
         let flush = matcher.on_received(USR1);
         assert_eq!(matcher.on_flushed(flush), [USR1]);
         assert!(!reached_group(&mut matcher, USR1));
+    }
+
+    #[test]
+    fn sigcont_discards_a_sigtstp_that_is_not_forwarded_yet() {
+        let [suspend, resume] = [Signal::TSTP, Signal::CONT].map(Signal::as_raw);
+        let mut matcher = SignalMatcher::default();
+        matcher.on_received(suspend);
+        matcher.on_reported(suspend, HostTime::from_nanos(0));
+        matcher.on_reported(resume, HostTime::from_nanos(0));
+        assert_eq!(matcher.pop().map(|it| it.signal), Some(resume));
+        assert_eq!(matcher.pop(), None);
+        assert!(!reached_group(&mut matcher, suspend));
     }
 
     #[test]
