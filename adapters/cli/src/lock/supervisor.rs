@@ -145,7 +145,11 @@ impl Supervisor {
             match self.next_event(HostTime::MAX).await {
                 Event::Granted(_) if self.job.is_suspended() => break Outcome::Postponed,
                 Event::Granted(start) => return Ok(start),
+                // The kernel decides: it discards SIGTSTP in a group that no shell could continue.
                 Event::SignalArrived(signal) if signal == Signal::TSTP.as_raw() => {
+                    signals::send(self.command.pid(), Signal::TSTP);
+                }
+                Event::Command(ChildEvent::Stopped(signal)) if signal == Signal::TSTP.as_raw() => {
                     break Outcome::Postponed;
                 }
                 Event::SignalArrived(signal) if signals::is_fatal_by_default(signal) => {

@@ -240,8 +240,8 @@ fn a_suspended_waiter_lets_others_pass_and_waits_again_when_it_continues() {
     };
     for name in ["-TSTP", "-STOP"] {
         let token = token_of(&service.line("acquire job --ttl 10m -o json"));
-        let mut waiter =
-            Running::run(&mut service.command(&words("lock job --ttl 10m -- echo ran")));
+        let mut command = service.command(&words("lock job --ttl 10m -- echo ran"));
+        let mut waiter = Running::run(command.process_group(0));
         wait_until("it waits", || waiters() == 1);
         signal(name, waiter.child.id());
         wait_until("it is suspended", || is_suspended(waiter.child.id()));
@@ -253,11 +253,28 @@ fn a_suspended_waiter_lets_others_pass_and_waits_again_when_it_continues() {
     }
 }
 
+/// As under `ssh -t HOST tenure lock …`, where nothing could continue the wrapper.
+#[test]
+fn ctrl_z_does_not_suspend_a_waiter_on_a_terminal_without_a_shell() {
+    let service = Service::start();
+    let token = token_of(&service.line("acquire job --ttl 10m -o json"));
+    let mut command = Command::new("env");
+    command.args(["--default-signal", "setsid", "--ctty"]);
+    command.arg(env!("CARGO_BIN_EXE_tenure"));
+    command.args(words("lock job -- echo it ran"));
+    let mut terminal = Terminal::run(command.env("TENURE_ENDPOINTS", &service.endpoint));
+    terminal.wait_for("waiting for job");
+    terminal.press("\x1a");
+    terminal.wait_for("^Z");
+    service.good(&["release", "job", "--token", &token]);
+    terminal.wait_for("it ran");
+}
+
 #[test]
 fn a_suspended_worker_leaves_items_to_others() {
     let service = Service::start();
     let mut command = service.command(&words("work jobs --ttl 10m -- sh -c"));
-    let mut worker = Running::run(command.arg("echo got $(cat)"));
+    let mut worker = Running::run(command.arg("echo got $(cat)").process_group(0));
     service.line("push jobs --delay 1h");
     for name in ["-TSTP", "-STOP"] {
         wait_until("it waits", || service.values("items")[0]["workers"] == 1);
