@@ -1,11 +1,18 @@
 //! Starts and reaps child processes.
 
+use super::process_tree::is_blocked;
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, WaitOptions, WaitStatus, getpid, set_child_subreaper, wait};
 use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
+use std::time::Duration;
+use tenure_rt::clock;
 use tenure_rt::signal::Signals;
+
+/// How often the children are checked if this process was started with SIGCHLD blocked. The standard
+/// library has no call that unblocks a signal.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A command that runs this binary under another name, even if its file was replaced.
 pub(super) fn this_program(name: &str) -> Command {
@@ -29,12 +36,18 @@ pub(super) enum ChildEvent {
 }
 
 /// Reaps the children of this process.
-pub(super) struct Children(Signals);
+pub(super) struct Children {
+    sigchld: Signals,
+    is_sigchld_blocked: bool,
+}
 
 impl Children {
     /// Call this before a child ends: a process that ignores SIGCHLD gets no exit status.
     pub(super) fn watch() -> io::Result<Self> {
-        Signals::listen([Signal::CHILD.as_raw()]).map(Self)
+        Ok(Self {
+            sigchld: Signals::listen([Signal::CHILD.as_raw()])?,
+            is_sigchld_blocked: is_blocked(Signal::CHILD),
+        })
     }
 
     /// Waits until something happens to a child. Returns `None` if there are no children.
@@ -50,8 +63,9 @@ impl Children {
                     return Some((pid, event));
                 }
                 Err(Errno::CHILD) => return None,
+                Ok(None) | Err(_) if self.is_sigchld_blocked => clock::sleep(POLL_INTERVAL).await,
                 Ok(None) | Err(_) => {
-                    self.0.recv().await;
+                    self.sigchld.recv().await;
                 }
             }
         }

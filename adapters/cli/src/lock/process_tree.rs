@@ -149,7 +149,16 @@ pub(super) async fn kill_descendants(spared: Option<Pid>) -> Vec<Process> {
 
 /// The signals that this process ignores, one bit for each.
 pub(super) fn ignored_signals() -> u64 {
-    let bits = status_field("self", "SigIgn").unwrap_or_default();
+    signal_set("SigIgn")
+}
+
+/// Whether this process blocks a signal, as its parent did.
+pub(super) fn is_blocked(signal: Signal) -> bool {
+    signal_set("SigBlk") >> (signal.as_raw() - 1) & 1 == 1
+}
+
+fn signal_set(name: &str) -> u64 {
+    let bits = status_field("self", name).unwrap_or_default();
     u64::from_str_radix(bits.trim(), 16).unwrap_or_default()
 }
 

@@ -253,6 +253,20 @@ fn what_a_wrapper_is_started_with_changes_nothing() {
     assert_eq!(service.good(&["show", "job"]), "job   free\n");
 }
 
+/// A program that takes SIGCHLD from a `signalfd` blocks it, and its children may inherit that.
+#[test]
+fn a_wrapper_with_sigchld_blocked_notices_the_end_of_its_command() {
+    let service = Service::start();
+    let mut command = Command::new("env");
+    command.args(["--block-signal=CHLD", env!("CARGO_BIN_EXE_tenure")]);
+    command.args(["lock", "job", "--", "sh", "-c", "sleep 0.1; exit 3"]);
+    let mut locked = Running::run(command.env("TENURE_ENDPOINTS", &service.endpoint));
+    let pid = locked.child.id().to_string();
+    wait_until("the wrapper exits", || !is_alive(&pid));
+    assert_eq!(locked.child.wait().expect("it is a child").code(), Some(3));
+    assert_eq!(service.good(&["show", "job"]), "job   free\n");
+}
+
 #[test]
 fn a_holder_is_called_by_its_program_and_not_by_what_it_was_told() {
     let service = Service::start();
