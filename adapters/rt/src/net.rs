@@ -152,12 +152,13 @@ pub async fn resolve_all(name: &str) -> io::Result<Vec<SocketAddr>> {
     }
     let address = Address::meant(name);
     let address = address.map_err(|why| io::Error::new(io::ErrorKind::InvalidInput, why))?;
-    look_up(&address).await
+    resolve_address(&address).await
 }
 
 #[cfg(not(madsim))]
-async fn look_up(address: &Address) -> io::Result<Vec<SocketAddr>> {
-    let mut found = crate::resolver::look_up(address.host().trim_matches(['[', ']'])).await?;
+async fn resolve_address(address: &Address) -> io::Result<Vec<SocketAddr>> {
+    let host = address.host().trim_matches(['[', ']']);
+    let mut found = crate::resolver::resolve_host(host).await?;
     for one in &mut found {
         one.set_port(address.port());
     }
@@ -165,7 +166,7 @@ async fn look_up(address: &Address) -> io::Result<Vec<SocketAddr>> {
 }
 
 #[cfg(madsim)]
-async fn look_up(address: &Address) -> io::Result<Vec<SocketAddr>> {
+async fn resolve_address(address: &Address) -> io::Result<Vec<SocketAddr>> {
     let found = tokio::net::lookup_host(address.to_string()).await?;
     Ok(found.collect())
 }

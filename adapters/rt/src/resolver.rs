@@ -21,10 +21,10 @@ const RESULT_LIFETIME: Duration = Duration::from_secs(60);
 type LookupResult = Result<Vec<SocketAddr>, Arc<io::Error>>;
 
 /// The addresses of `host`, with port 0.
-pub(crate) async fn look_up(host: &str) -> io::Result<Vec<SocketAddr>> {
+pub(crate) async fn resolve_host(host: &str) -> io::Result<Vec<SocketAddr>> {
     static SYSTEM: LazyLock<Arc<Resolver>> =
         LazyLock::new(|| Resolver::new(|host| Ok((host, 0).to_socket_addrs()?.collect())));
-    SYSTEM.look_up(host).await
+    SYSTEM.resolve(host).await
 }
 
 /// A blocking call such as `getaddrinfo`.
@@ -54,7 +54,7 @@ impl Resolver {
     }
 
     /// Always asks the system, since the addresses of a name may change at any time.
-    async fn look_up(self: &Arc<Self>, name: &str) -> io::Result<Vec<SocketAddr>> {
+    async fn resolve(self: &Arc<Self>, name: &str) -> io::Result<Vec<SocketAddr>> {
         let (mut running, previous) = {
             let (mut hosts, now) = (lock(&self.hosts), clock::now());
             hosts.retain(|_, host| {
@@ -124,7 +124,7 @@ mod tests {
 
     /// The result of a caller that waits for a short time.
     async fn impatient(resolver: &Arc<Resolver>) -> Option<Vec<SocketAddr>> {
-        let result = clock::timeout(2 * FRESH_RESULT_TIMEOUT, resolver.look_up("host")).await;
+        let result = clock::timeout(2 * FRESH_RESULT_TIMEOUT, resolver.resolve("host")).await;
         result.and_then(Result::ok)
     }
 
