@@ -108,12 +108,27 @@ def test_kubernetes_replaces_no_pod_beyond_the_disruption_budget():
     assert objects["PodDisruptionBudget"]["selector"] == objects["StatefulSet"]["selector"]
 
 
-def test_the_rollout_evicts_an_unready_pod_first_and_then_one_at_a_time():
+def roll_out(unready):
+    """Runs the script while these pods are not ready. Returns its result, and the pods that it evicted."""
     tools = folder()
     (tools / "kubectl").symlink_to(Path("tests/packaging/kubectl").resolve())
-    (tools / "tenure-1").write_text("0 2")
-    run(results() / "kubernetes-rollout", env=dict(os.environ, PATH=f"{tools}:{os.environ['PATH']}"), timeout=PATIENCE_S)
-    assert (tools / "evicted").read_text().split() == ["tenure-1", "tenure-2", "tenure-0"]
+    (tools / "evicted").touch()
+    for name in unready:
+        (tools / name).write_text("0 2")
+    env = dict(os.environ, PATH=f"{tools}:{os.environ['PATH']}")
+    done = subprocess.run([results() / "kubernetes-rollout"], env=env, timeout=PATIENCE_S, capture_output=True, text=True)
+    return done, (tools / "evicted").read_text().split()
+
+
+def test_the_rollout_evicts_an_unready_pod_first_and_then_one_at_a_time():
+    done, evicted = roll_out(unready=["tenure-1"])
+    assert (done.returncode, evicted) == (0, ["tenure-1", "tenure-2", "tenure-0"]), done
+
+
+def test_the_rollout_says_what_to_do_if_several_pods_are_not_ready():
+    done, evicted = roll_out(unready=["tenure-0", "tenure-1"])
+    assert (done.returncode, evicted) == (1, []), done
+    assert "kubectl --namespace tenure delete pod tenure-1 tenure-0\n" in done.stderr
 
 
 def test_container_ends_cleanly_as_pid_1_and_keeps_its_locks():
