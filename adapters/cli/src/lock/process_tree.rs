@@ -4,7 +4,7 @@
 //! processes differently than system calls do. An *entry* is a number in `/proc`.
 
 use super::signals;
-use rustix::process::{Pid, Signal, geteuid};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, geteuid, waitid};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -97,8 +97,13 @@ pub(super) fn descendants() -> Vec<Process> {
     for stat in entries.filter_map(Stat::read) {
         children.entry(stat.parent).or_default().push(stat);
     }
-    let (mut found, depth) = (Vec::new(), namespace_depth());
+    let depth = namespace_depth();
+    let mut found = match depth {
+        0 => hidden_children(),
+        _ => Vec::new(),
+    };
     let mut parents = Vec::from_iter(Stat::read("self").map(|stat| stat.entry));
+    parents.extend(found.iter().map(|process| process.entry));
     while let Some(parent) = parents.pop() {
         for child in children.remove(&parent).unwrap_or_default() {
             parents.push(child.entry);
@@ -108,6 +113,29 @@ pub(super) fn descendants() -> Vec<Process> {
         }
     }
     found
+}
+
+/// The living children of this process that `/proc` hides. With `hidepid` it hides even a user's own
+/// processes if they forbid tracing, as `ssh-agent` does. A hidden process further down becomes a
+/// child when its ancestors have ended.
+fn hidden_children() -> Vec<Process> {
+    let mut entries = Vec::new();
+    let threads = fs::read_dir("/proc/self/task").into_iter().flatten();
+    for thread in threads.flatten() {
+        let list = fs::read_to_string(thread.path().join("children")).unwrap_or_default();
+        let numbers = list.split_whitespace();
+        entries.extend(numbers.filter_map(|number| number.parse::<i32>().ok()));
+    }
+    let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+    let is_alive = |pid: Pid| matches!(waitid(WaitId::Pid(pid), options), Ok(None));
+    entries
+        .retain(|&entry| Stat::read(entry).is_none() && Pid::from_raw(entry).is_some_and(is_alive));
+    let process = |entry: i32| Process {
+        entry,
+        pid: entry,
+        name: "a hidden process".to_owned(),
+    };
+    entries.into_iter().map(process).collect()
 }
 
 /// A descendant that runs as another user, so that this process may have no right to end it.

@@ -220,3 +220,39 @@ fn a_lost_lock_ends_the_command_in_a_pid_namespace_without_its_own_proc() {
     namespace.line_with("ended with 74");
     assert!(!pids.iter().any(|pid| is_alive(pid)));
 }
+
+/// With `hidepid`, `/proc` hides a process whose program its user may not read.
+#[cfg(feature = "long-tests")]
+#[test]
+fn a_process_that_proc_hides_is_ended_too() {
+    let unshare = "unshare --mount --pid --fork --kill-child";
+    let service = Service::start();
+    if !tenure_tests::skip::can_run("root", || rustix::process::geteuid().is_root()) {
+        return;
+    }
+    let has_namespaces = || {
+        let status = shell(&service, &format!("{unshare} true")).status();
+        status.is_ok_and(|status| status.success())
+    };
+    if !tenure_tests::skip::can_run("namespaces", has_namespaces) {
+        return;
+    }
+    let [job, sleep] = ["job", "sleep"].map(|name| service.file(name));
+    let steps = format!(
+        r#"install -m 111 "$(command -v sleep)" {sleep}
+           chmod 755 "$(dirname {sleep})"
+           mount -t proc -o hidepid=2 proc /proc
+           user="setpriv --reuid 65534 --regid 65534 --clear-groups"
+           pid=$($user "$TENURE" lock job -- sh -c '{sleep} 600 >&- & echo $!')
+           kill -0 $pid || echo ended"#
+    );
+    fs::write(&job, steps).expect("there is room");
+    let output = shell(&service, &format!("{unshare} sh -e {job}")).output();
+    let output = output.expect("it runs");
+    assert_eq!(output.stdout, b"ended\n", "{output:?}");
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(
+        errors.contains("left running: a hidden process"),
+        "{errors}"
+    );
+}
