@@ -203,7 +203,7 @@ impl Node {
         if matches!(query, Query::Snapshot) && self.await_snapshot(tag) {
             return;
         }
-        let reply = self.look(by, query, stamp);
+        let reply = self.answer_if_allowed(by, query, stamp);
         if let (Query::Verify(verify), Reply::Failed(Failure::BadProof)) = (query, &reply) {
             let (key, fence) = (verify.key.clone(), verify.fence);
             self.note_wrong(by.1, Guessed::Grant { key, fence });
@@ -211,14 +211,19 @@ impl Node {
         self.reply(tag, reply);
     }
 
-    fn look(&self, by: (&Identity, ZoneId), query: &Query, stamp: ClusterTime) -> Reply {
+    fn answer_if_allowed(
+        &self,
+        by: (&Identity, ZoneId),
+        query: &Query,
+        stamp: ClusterTime,
+    ) -> Reply {
         match self.sight_for_query(by, query) {
-            Ok(sight) => self.look_with((by, &sight), query, stamp),
+            Ok(sight) => self.answer_within_reach((by, &sight), query, stamp),
             Err(why) => Reply::Failed(why),
         }
     }
 
-    fn look_with(
+    fn answer_within_reach(
         &self,
         (by, sight): ((&Identity, ZoneId), &Reach<'_>),
         query: &Query,
