@@ -349,6 +349,25 @@ async def a_push_and_a_done_whose_answers_are_lost_count_once(s: Scene) -> None:
     await done
 
 
+@timed
+async def a_push_that_a_proxy_kept_for_ten_seconds_takes_no_effect(s: Scene) -> None:
+    s.cluster = s.clusters.calm
+    client = await s.client(patience_ms=s.short)
+    await client.send("push", queue=s.name, data="first")  # its answer has a recent index
+    client.network.keep_requests()
+    await refused(client.send("push", queue=s.name, data="kept"), "unavailable")
+    await s.cluster.ask(f"POST /v1/locks/{s.name}", ttl=10_500)
+    await s.rival()  # which waits for 10.5 s of agreed time
+    refusal = asyncio.create_task(client.network.deliver_until_late(s.name))
+
+    async def is_decided() -> bool:
+        return refusal.done() or len(await s.items()) > 1
+
+    await until(is_decided)
+    safe(len(await s.items()) == 1, "its late copy was executed")
+    await refusal
+
+
 @case
 async def a_request_without_servers_fails_after_the_patience(s: Scene) -> None:
     client = await s.client(patience_ms=1000)

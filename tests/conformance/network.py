@@ -14,6 +14,7 @@ class _Connection:
     task: asyncio.Task[None]
     ends: list[asyncio.StreamWriter] = field(default_factory=list)
     is_marked: bool = False
+    kept: bytearray = field(default_factory=bytearray)
 
 
 class Network:
@@ -27,6 +28,8 @@ class Network:
         self._connections: set[_Connection] = set()
         self._silent: set[int] = set()
         self._mark: bytes | None = None
+        self._is_keeping = False
+        self._kept: list[tuple[int, bytearray]] = []
         self._changed = asyncio.Event()
 
     async def open(self, ports: list[int]) -> None:
@@ -40,6 +43,7 @@ class Network:
             assert task
             connection = _Connection(server, task, [writer])
             self._connections.add(connection)
+            self._kept.append((port, connection.kept))
             with contextlib.suppress(OSError, asyncio.CancelledError):
                 answers, requests = await asyncio.open_connection("127.0.0.1", port)
                 connection.ends.append(requests)
@@ -63,6 +67,9 @@ class Network:
             data = b""
             with contextlib.suppress(OSError):
                 data = await source.read(65536)
+            if data and self._is_keeping and not is_answer:
+                connection.kept += data
+                continue
             if self._mark and not is_answer and self._mark in data:
                 connection.is_marked = True
             may_withhold = is_answer and _LATE not in data
@@ -100,9 +107,23 @@ class Network:
         """Delivers no more answers but `late` on connections on which this text is sent."""
         self._mark = mark.encode()
 
+    def keep_requests(self) -> None:
+        """Keeps all further requests for `deliver_until_late`, also after their client has left."""
+        self._is_keeping = True
+
+    async def deliver_until_late(self, mark: str) -> None:
+        """Delivers the first kept request with this text, and awaits its refusal as `late`."""
+        copies = [(port, kept) for port, kept in self._kept if mark.encode() in kept]
+        assert copies, "the client sent no such request"
+        port, copy = copies[0]
+        answers, requests = await asyncio.open_connection("127.0.0.1", port)
+        with contextlib.closing(requests):
+            requests.write(copy)
+            await answers.readuntil(_LATE)
+
     def mend(self) -> None:
-        """Delivers everything again, also what was held back."""
-        self._mark = None
+        """Delivers everything again, also what was held back, but not what was kept."""
+        self._mark, self._is_keeping = None, False
         self._silent.clear()
         for connection in self._connections:
             connection.is_marked = False
