@@ -91,6 +91,18 @@ pub fn escaped(text: &str) -> String {
     utf8_percent_encode(text, ESCAPED).to_string()
 }
 
+/// A failure after the connection was made, so that the server may have executed the request.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct AnswerLost(io::Error);
+
+/// Whether the server may have executed the request for which [`ask_at`] returned this error.
+pub fn is_answer_lost(error: &io::Error) -> bool {
+    error
+        .get_ref()
+        .is_some_and(|cause| cause.is::<AnswerLost>())
+}
+
 /// Sends a request to the server `name`. If the name has several addresses, the first one that can
 /// be reached is used. Returns the status and the document.
 ///
@@ -107,7 +119,9 @@ pub async fn ask_at(dialer: &Dialer, name: &str, ask: &Ask<'_>) -> io::Result<(u
         ..*ask
     };
     loop {
-        let (status, document) = ask_on(connect(dialer, &addresses).await?, name, &ask).await?;
+        let answer = ask_on(connect(dialer, &addresses).await?, name, &ask).await;
+        let (status, document) =
+            answer.map_err(|error| io::Error::new(error.kind(), AnswerLost(error)))?;
         match document["sent_after"].as_u64() {
             Some(index) if Some(index) > ask.sent_after => ask.sent_after = Some(index),
             _ => return Ok((status, document)),
