@@ -51,6 +51,20 @@ onPage("a lock taken by another client shows within a second", "locks?prefix=qui
   await page.getByRole("row", { name: "quick/2" }).waitFor({ timeout: 1000 });
 });
 
+onPage("a free lock is not called reserved for a client that is gone", "locks?prefix=absent", async (page) => {
+  const { token } = await server.take("absent", { holder: "carol" });
+  const bob = new AbortController();
+  const claim = { method: "POST", headers: { "idempotency-key": "absent" }, signal: bob.signal };
+  const waiting = fetch(`${server.base}/v1/locks/absent?holder=bob&wait=1m`, claim).catch(() => {});
+  await until(async () => (await server.ask("GET", "/v1/locks/absent")).waiting);
+  bob.abort();
+  await waiting;
+  await server.ask("DELETE", "/v1/locks/absent", {}, { "lock-token": token });
+  await page.getByRole("row", { name: "none: bob is first in the queue" }).waitFor();
+  const { waiters } = await server.ask("GET", "/v1/locks/absent");
+  await server.ask("DELETE", `/v1/tickets/${waiters[0].ticket}`);
+});
+
 onPage("the waits of three sessions are drawn", "waits", async (page) => {
   const [ann, bob, cleo] = await Promise.all(["ann", "bob", "cleo"].map((name) => server.session(name)));
   await ann.take("chain/a", {});

@@ -53,7 +53,7 @@ function holder({ state, holders, waiters, lost, written }, grown) {
     others.length > 0 && `and ${others.length} more`,
     first && first.mode !== "exclusive" && sharing({ ...first, permits: holders.reduce((sum, { permits }) => sum + permits, 0) }),
     first?.revoked_ms !== undefined && "revoked by an operator",
-    state === "kept" && `reserved for ${waiters[0]?.holder ?? "the client"}, first in the queue`,
+    state === "kept" && `${waiters[0]?.holder ?? "a client"} is first in the queue`,
     state === "delayed" && `${lost[0].holder} lost it; free in ${about(Math.max(0, lost[0].lock_delay_remaining_ms - grown))}`,
     written?.taints && `tainted: ${written.taints}`,
   ];
