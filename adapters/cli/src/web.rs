@@ -5,6 +5,7 @@ use crate::config::text;
 use crate::exit::{Code, Exit};
 use crate::{access, lock_commands, print, reach};
 use serde_json::Value;
+use std::fmt;
 use std::fs::File;
 use std::io::{self, Seek as _, Write as _};
 use std::time::Duration;
@@ -14,7 +15,7 @@ use tenure_rt::net::Dialer;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{clock, spawn};
 pub(crate) use tenure_server::ask::{Ask, escaped};
-use tenure_server::ask::{Download, ask_at};
+use tenure_server::ask::{Download, ask_at, is_answer_lost};
 
 /// How long to wait for further servers after the first has answered.
 const LATE: Duration = Duration::from_millis(200);
@@ -195,8 +196,8 @@ async fn the_living(dialer: &Dialer, addresses: &[String], until: HostTime) -> V
 }
 
 /// Sends a request to one server after the other until one serves it. A read goes on to the next
-/// server when half of the remaining time has passed. A change does not, since it could take effect
-/// twice.
+/// server when half of the remaining time has passed. A change goes on only if it had no effect, or
+/// cannot take effect twice.
 async fn ask_first(addresses: &[String], until: HostTime, ask: &Ask<'_>) -> Result<Value, Exit> {
     let traceparent = std::env::var(lock_commands::TRACEPARENT).ok();
     let api_key = access::api_key();
@@ -222,6 +223,12 @@ async fn ask_first(addresses: &[String], until: HostTime, ask: &Ask<'_>) -> Resu
                 }
                 reason.get_or_insert(refused.message);
             }
+            Some(Err(error)) if is_answer_lost(&error) && !may_repeat(ask) => {
+                return Err(in_doubt(http, error));
+            }
+            None if !left.is_zero() && !may_repeat(ask) => {
+                return Err(in_doubt(http, "no answer in time"));
+            }
             Some(Err(error)) => silent.push(format!("{http}: {error}")),
             None => silent.push(format!("{http}: no answer in time")),
         }
@@ -231,6 +238,18 @@ async fn ask_first(addresses: &[String], until: HostTime, ask: &Ask<'_>) -> Resu
         None if silent.is_empty() => Exit::new(Code::NoService, "no server gives its HTTP address"),
         None => Exit::new(Code::NoService, silent.join("; ")),
     })
+}
+
+/// Whether a request may be sent again although a server may have executed it.
+fn may_repeat(ask: &Ask<'_>) -> bool {
+    let is_harmless = ask.path.ends_with(":verify") || ask.path.ends_with(":transfer-leader");
+    ask.method == "GET" || is_harmless || ask.expect.is_some()
+}
+
+/// The error for a change that got no answer from the server at `http`.
+fn in_doubt(http: &str, why: impl fmt::Display) -> Exit {
+    let advice = "the change may have been made: see `tenure config history` before you repeat it";
+    Exit::new(Code::NoService, format!("{advice}. {http}: {why}"))
 }
 
 fn refused(status: u16, problem: &Value) -> Exit {
@@ -247,12 +266,51 @@ fn refused(status: u16, problem: &Value) -> Exit {
 
 #[cfg(test)]
 mod tests {
-    use super::the_living;
+    use super::{Ask, Code, ask_first, the_living};
     use bytes::BytesMut;
     use std::net::{Ipv4Addr, SocketAddr, TcpListener};
     use std::time::Duration;
     use tenure_rt::net::{Dialer, Listener};
     use tenure_rt::{block_on, clock, spawn};
+
+    /// The address of a server that reads one request, sends `answer`, and closes the connection.
+    async fn answering(answer: &'static str) -> String {
+        let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+        let server = Listener::bind(any).await.expect("a port is free");
+        let at = server.local_addr().expect("it listens").to_string();
+        drop(spawn(async move {
+            let (incoming, _) = server.accept().await;
+            let mut stream = incoming.greet().await.expect("there is nothing to do");
+            drop(stream.read(&mut BytesMut::new()).await);
+            drop(stream.write_all(&mut BytesMut::from(answer)).await);
+        }));
+        at
+    }
+
+    #[test]
+    fn a_change_whose_answer_is_lost_goes_to_no_other_server() {
+        const SERVED: &str = "HTTP/1.1 200 OK\r\n\r\n{}";
+        let post = |path, expect| Ask {
+            method: "POST",
+            expect,
+            ..Ask::get(path)
+        };
+        let cases = [
+            (post("/v1/users/ci:key", None), Some(Code::NoService)),
+            (post("/v1/members/2:drain", Some(7)), None),
+            (post("/v1/locks/a:verify", None), None),
+            (Ask::get("/v1/config"), None),
+        ];
+        for (ask, expected) in cases {
+            let answer = block_on(async move {
+                let addresses = [answering("HTTP").await, answering(SERVED).await];
+                let until = clock::now().plus(Duration::from_secs(60));
+                ask_first(&addresses, until, &ask).await
+            });
+            let failed = answer.expect("there is a runtime").err();
+            assert_eq!(failed.map(|exit| exit.code), expected, "{ask:?}");
+        }
+    }
 
     /// The system accepts connections for a process that hangs.
     #[test]
