@@ -140,7 +140,7 @@ fn other_accounts_can_read_nothing_in_a_new_directory_or_in_one_that_was_open() 
 
 #[test]
 fn an_account_that_may_read_the_token_key_finds_the_servers_or_is_told_why_not() {
-    const NOBODY: u32 = 65534;
+    const OTHER_ACCOUNT: u32 = 65534;
     if !can_run("root", || rustix::process::geteuid().is_root()) {
         return;
     }
@@ -157,7 +157,11 @@ fn an_account_that_may_read_the_token_key_finds_the_servers_or_is_told_why_not()
     let assert_lists = |flags: &[&str], code: i32, text: &str| {
         let mut command = Command::new(&program);
         command.args(["ls", "--root"]).arg(&data).args(flags);
-        let output = command.uid(NOBODY).gid(NOBODY).output().expect("it runs");
+        let output = command
+            .uid(OTHER_ACCOUNT)
+            .gid(OTHER_ACCOUNT)
+            .output()
+            .expect("it runs");
         let printed = [output.stdout, output.stderr].concat();
         let printed = String::from_utf8_lossy(&printed);
         assert_eq!(output.status.code(), Some(code), "{printed}");
@@ -166,7 +170,7 @@ fn an_account_that_may_read_the_token_key_finds_the_servers_or_is_told_why_not()
 
     assert_lists(&[], 78, "token.key: Permission denied");
     let key = data.join("token.key");
-    std::os::unix::fs::chown(&key, None, Some(NOBODY)).expect("root may");
+    std::os::unix::fs::chown(&key, None, Some(OTHER_ACCOUNT)).expect("root may");
     set_mode(&key, 0o640);
     set_mode(&data, 0o755);
     assert_lists(&[], 78, "add --endpoints");

@@ -13,7 +13,7 @@ pub(crate) fn lines(view: &LockView) -> Vec<String> {
     let name = view.key.to_string();
     let state = match &*view.holders {
         [] if !view.delays.is_empty() => "closed by a lock delay".to_owned(),
-        [] if view.waiting > 0 => "reserved for the first in the queue".to_owned(),
+        [] if view.waiting > 0 => "no holder, but clients wait".to_owned(),
         [] => "free".to_owned(),
         [one] => format!("{}   fence {}", taken(view), one.fence),
         many => format!("{}   {} holders", taken(view), count(many)),

@@ -33,6 +33,8 @@ pub trait LockService: Send + Sync {
     /// Renews a lease for `ttl` from now, or for its own ttl if `None`. Returns the time that
     /// remains.
     ///
+    /// A shorter `ttl` counts for later renewals: the lease keeps the end that was promised.
+    ///
     /// # Errors
     ///
     /// [`Error::NotHeld`]: it was released, or it expired. [`Error::NotLeased`],
