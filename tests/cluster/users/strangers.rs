@@ -224,7 +224,7 @@ fn no_text_of_a_user_turns_the_direction_of_a_terminal() {
     server.operate(&["user", "add", "ann", "--allow", "read a\u{202e}b*"]);
     for command in [
         "ls",
-        "ls --json",
+        "ls --output json",
         "show plain",
         "history plain",
         "sessions",
