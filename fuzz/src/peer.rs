@@ -4,7 +4,7 @@ use crate::memory;
 use bytes::{Bytes, BytesMut};
 use std::collections::BTreeMap;
 use tenure_core::bootstrap::{Bootstrap, BootstrapMessage, BootstrapStep};
-use tenure_core::config::{Config, Member};
+use tenure_core::config::{Config, ConfigRelation, Member};
 use tenure_core::entry::Entry;
 use tenure_core::ids::{Boot, ClusterId, Incarnation, NodeId};
 use tenure_core::limits::FRAME_BYTES_MAX;
@@ -99,11 +99,17 @@ fn config() -> Config {
     Config::new(ClusterId([7; 16]), NodeId::new(1), members).expect("it is right")
 }
 
-/// Checks that only members are admitted, also when they connect again.
+/// Checks that only members are admitted, also when they connect again. A server with a newer
+/// configuration may have joined while this one was away.
 fn greet(hello: &Hello) {
     let mut handshake = PeerHandshake::new(config(), Incarnation::new(1), Boot::new(1));
     if handshake.admit(hello).is_ok() {
-        assert!([2, 3].contains(&hello.node.get()), "only members come in");
+        let is_newer = config().shared().relation_of(hello.mark) == ConfigRelation::Ahead;
+        let node = hello.node.get();
+        assert!(
+            [2, 3].contains(&node) || node > 3 && is_newer,
+            "only members come in"
+        );
         assert_eq!(handshake.admit(hello), Ok(()), "and may come again");
     }
 }
