@@ -50,7 +50,7 @@ pub(super) struct Wanted {
 
 impl Wanted {
     /// A lock that a claim does not hold yet.
-    pub(super) const fn new(lock: Ref<Lock>, mode: Mode) -> Self {
+    pub(super) fn new(lock: Ref<Lock>, mode: Mode) -> Self {
         Self {
             lock,
             packed_mode: PackedMode::of(mode),

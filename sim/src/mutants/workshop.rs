@@ -132,10 +132,10 @@ impl Workshop {
         self.change("core/src/lib.rs", |text| text + CHOICE)?;
         let choose = format!("{MAIN}{CHOOSE}");
         self.change("sim/src/bin/sim.rs", |text| text.replace(MAIN, &choose))?;
-        // A woven function is not `const`, which a caller may need. Then each mutant is built alone.
-        if self.build().is_err() {
-            return Ok(BTreeSet::new());
-        }
+        // One build for each mutant would take hours.
+        let tree = self.tree.display();
+        self.build()
+            .map_err(|why| format!("the tree with all mutants, in {tree}, {why}"))?;
         fs::copy(self.built(), self.many()).map_err(say)?;
         Ok(woven)
     }
