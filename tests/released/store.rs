@@ -213,6 +213,13 @@ impl Server {
         full_log::fill(self.address, "static", is_so);
     }
 
+    /// Sends a request that waits. Its client is connected until the result is dropped.
+    pub(crate) fn begin(&self, method: &str, target: &str, headers: &[(&str, &str)]) -> Http {
+        let mut http = Http::connect(self.address, PATIENCE).expect("it listens");
+        http.say(method, target, headers, "").expect("it listens");
+        http
+    }
+
     fn say(&self, method: &str, target: &str, headers: &[(&str, &str)], body: &str) -> Response {
         let mut http = Http::connect(self.address, PATIENCE).expect("it listens");
         let said = http.say(method, target, headers, body);

@@ -49,8 +49,12 @@ fn the_state_goes_on_from_a_snapshot_of_today() {
     let (store, address) = (Store::of(last, "snapshot"), own_address());
     let server = Server::alone(&store, address).ready();
     let old = store.snapshots();
+    // A claim whose client is disconnected ends after 30 s, and filling the log can take longer.
+    let claim = "/v1/locks/leased?holder=dan&wait=24h";
+    let waiter = server.begin("POST", claim, &[("Idempotency-Key", "dan")]);
     server.fill_log(|| store.snapshots() != old);
     server.stop();
+    drop(waiter);
     let server = Server::alone(&store, address).ready();
     look(&store, &server);
     clients::prove(&store, &server);

@@ -281,7 +281,8 @@ mod tests {
         drop(spawn(async move {
             let (incoming, _) = server.accept().await;
             let mut stream = incoming.greet().await.expect("there is nothing to do");
-            drop(stream.read(&mut BytesMut::new()).await);
+            // Bytes that are left unread would reset the connection.
+            drop(stream.read(&mut BytesMut::with_capacity(4096)).await);
             drop(stream.write_all(&mut BytesMut::from(answer)).await);
         }));
         at
