@@ -70,8 +70,6 @@ test("a key that is removed or has expired ends the visit, and the page says why
   await page.getByRole("link", { name: "Locks" }).click();
   await page.locator(".pulse.live").waitFor();
   await secure.tenure("user", "rm", "gone");
-  await page.getByRole("link", { name: "Events" }).click();
-  await page.getByRole("link", { name: "Sessions" }).click();
   await page.getByText("unknown API key: it was removed").waitFor();
   await until(async () => (await fetch(`${secure.base}/v1/me`, { headers: { authorization: `Bearer ${brief}` } })).status === 401);
   await logIn(page, brief);
