@@ -4,7 +4,7 @@ use crate::access;
 use crate::args::{Edit, MemberCommand, One, Output, Service, ViewArgs};
 use crate::cluster::ClusterState;
 use crate::config::{MEMBER, ask, change, member_row, pairs, print_change, text};
-use crate::exit::Exit;
+use crate::exit::{Code, Exit};
 use crate::print::{self, list};
 use crate::table::TablePrinter;
 use crate::web::{self, Ask};
@@ -18,6 +18,9 @@ use tenure_server::ask::text_at;
 /// How long to wait for a leader transfer. A leader gives up after 0.3 s, and an election takes
 /// less than 1 s.
 const TRANSFER_PATIENCE: Duration = Duration::from_millis(1_500);
+/// How often to ask for a transfer to a named server. A leader refuses one that has not acknowledged
+/// its log yet, as just after a start or an election.
+const TRANSFER_ATTEMPTS: u32 = 3;
 /// How long to wait until a drained leader has transferred. It tries every few seconds to find a
 /// fit server.
 const DRAIN_PATIENCE: Duration = Duration::from_secs(15);
@@ -142,10 +145,18 @@ async fn on_one(
 async fn transfer(to: Option<u64>, service: &Service) -> Result<(), Exit> {
     let id = to.map(|id| id.to_string());
     let form: Vec<_> = id.iter().map(|id| ("to", id.as_str())).collect();
-    let asked = web::post(service, "/v1/cluster:transfer-leader", &form).await?;
-    let before = asked["leader"].as_u64();
-    let deadline = clock::now().plus(TRANSFER_PATIENCE);
-    new_leader(service, to, before, before, deadline).await
+    // Without `to`, a second request could move the lead twice.
+    let mut attempts = if to.is_some() { TRANSFER_ATTEMPTS } else { 1 };
+    loop {
+        let asked = web::post(service, "/v1/cluster:transfer-leader", &form).await?;
+        let before = asked["leader"].as_u64();
+        let deadline = clock::now().plus(TRANSFER_PATIENCE);
+        attempts -= 1;
+        match new_leader(service, to, before, before, deadline).await {
+            Err(exit) if exit.code == Code::Refused && attempts > 0 => {}
+            ended => return ended,
+        }
+    }
 }
 
 /// Waits until the server `to` leads, or if none is named, another one than `before`. `now` is the
