@@ -37,7 +37,7 @@ pub(crate) async fn ask(service: &Service, ask: &Ask<'_>) -> Result<Value, Exit>
     let until = clock::now().plus(service.patience());
     let addresses = addresses(service).await?;
     let addresses = the_living(access::dialer(), &addresses, until).await;
-    ask_first(&addresses, until, ask).await
+    ask_first(access::dialer(), &addresses, until, ask).await
 }
 
 /// Reads a resource from a server that answers.
@@ -65,7 +65,13 @@ pub(crate) async fn get_at(
     patience: Duration,
     path: &str,
 ) -> Result<Value, Exit> {
-    ask_first(addresses, clock::now().plus(patience), &Ask::get(path)).await
+    ask_first(
+        access::dialer(),
+        addresses,
+        clock::now().plus(patience),
+        &Ask::get(path),
+    )
+    .await
 }
 
 /// Writes a resource into an empty file, from the first server that sends all of it. The inner error
@@ -139,7 +145,7 @@ pub(crate) async fn read_config(service: &Service, path: &str) -> Result<Value, 
     let until = clock::now().plus(service.patience());
     let addresses = addresses(service).await?;
     let addresses = the_living(access::dialer(), &addresses, until).await;
-    match ask_first(&addresses, until, &Ask::get(path)).await {
+    match ask_first(access::dialer(), &addresses, until, &Ask::get(path)).await {
         Err(exit) if exit.code == Code::NoService && access::is_root() => {
             let known = get_at(&addresses, STALE_PATIENCE, &format!("{path}?stale=true")).await;
             known.inspect(|_| print::warn_of_stale()).map_err(|_| exit)
@@ -198,7 +204,12 @@ async fn the_living(dialer: &Dialer, addresses: &[String], until: HostTime) -> V
 /// Sends a request to one server after the other until one serves it. A read goes on to the next
 /// server when half of the remaining time has passed. A change goes on only if it had no effect, or
 /// cannot take effect twice.
-async fn ask_first(addresses: &[String], until: HostTime, ask: &Ask<'_>) -> Result<Value, Exit> {
+async fn ask_first(
+    dialer: &Dialer,
+    addresses: &[String],
+    until: HostTime,
+    ask: &Ask<'_>,
+) -> Result<Value, Exit> {
     let traceparent = std::env::var(lock_commands::TRACEPARENT).ok();
     let api_key = access::api_key();
     let ask = &Ask {
@@ -214,7 +225,7 @@ async fn ask_first(addresses: &[String], until: HostTime, ask: &Ask<'_>) -> Resu
             "GET" if !is_last => left / 2,
             _ => left,
         };
-        match clock::timeout(patience, ask_at(access::dialer(), http, ask)).await {
+        match clock::timeout(patience, ask_at(dialer, http, ask)).await {
             Some(Ok((200, body))) => return Ok(body),
             Some(Ok((status, body))) => {
                 let refused = refused(status, &body);
@@ -281,8 +292,7 @@ mod tests {
         drop(spawn(async move {
             let (incoming, _) = server.accept().await;
             let mut stream = incoming.greet().await.expect("there is nothing to do");
-            // Bytes that are left unread would reset the connection.
-            drop(stream.read(&mut BytesMut::with_capacity(4096)).await);
+            drop(stream.read(&mut BytesMut::new()).await);
             drop(stream.write_all(&mut BytesMut::from(answer)).await);
         }));
         at
@@ -306,10 +316,11 @@ mod tests {
             let answer = block_on(async move {
                 let addresses = [answering("HTTP").await, answering(SERVED).await];
                 let until = clock::now().plus(Duration::from_secs(60));
-                ask_first(&addresses, until, &ask).await
+                ask_first(&Dialer::PLAIN, &addresses, until, &ask).await
             });
             let failed = answer.expect("there is a runtime").err();
-            assert_eq!(failed.map(|exit| exit.code), expected, "{ask:?}");
+            let code = failed.as_ref().map(|exit| exit.code);
+            assert_eq!(code, expected, "{ask:?}: {failed:?}");
         }
     }
 

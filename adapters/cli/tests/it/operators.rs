@@ -95,7 +95,8 @@ fn an_operator_ends_the_session_that_was_inspected() {
     assert_fails(&kill(&"7".repeat(32)), 1, &["there is no such session"]);
     let ran = tenure_rt::block_on(async {
         let session = SessionOptions {
-            ttl: Duration::from_secs(1),
+            // The commands below block the client's thread, so the session must outlast them.
+            ttl: Duration::from_secs(12),
             identifier: "billing@host-7".to_owned(),
             one_thread: false,
             grace: None,
