@@ -53,6 +53,12 @@ impl Job {
         }
     }
 
+    /// Notes that the wrapper runs again. A second SIGCONT from [`Self::resume`] would be forwarded
+    /// to the command, which may have suspended itself again by then.
+    pub(super) const fn on_continued(&mut self) {
+        self.has_suspended_wrapper = false;
+    }
+
     /// Returns the terminal to a command with a process group of its own. `fg` gives it to the job's.
     pub(super) fn restore_terminal(&mut self, command: &Process) {
         let number = |group: Pid| Some(group.as_raw_nonzero().get());

@@ -78,9 +78,10 @@ impl Process {
         }
     }
 
-    /// Whether a signal has suspended it.
+    /// Whether a signal has suspended it, or will as soon as it gets a processor.
     pub(super) fn is_suspended(&self) -> bool {
-        Stat::read(self.entry).is_some_and(|stat| stat.state == "T")
+        contains(signal_set(self.entry, "ShdPnd"), Signal::STOP)
+            || Stat::read(self.entry).is_some_and(|stat| stat.state == "T")
     }
 
     fn is_keeper(&self) -> bool {
@@ -177,16 +178,20 @@ pub(super) async fn kill_descendants(spared: Option<Pid>) -> Vec<Process> {
 
 /// The signals that this process ignores, one bit for each.
 pub(super) fn ignored_signals() -> u64 {
-    signal_set("SigIgn")
+    signal_set("self", "SigIgn")
 }
 
 /// Whether this process blocks a signal, as its parent did.
 pub(super) fn is_blocked(signal: Signal) -> bool {
-    signal_set("SigBlk") >> (signal.as_raw() - 1) & 1 == 1
+    contains(signal_set("self", "SigBlk"), signal)
 }
 
-fn signal_set(name: &str) -> u64 {
-    let bits = status_field("self", name).unwrap_or_default();
+const fn contains(set: u64, signal: Signal) -> bool {
+    set >> (signal.as_raw() - 1) & 1 == 1
+}
+
+fn signal_set(entry: impl fmt::Display, name: &str) -> u64 {
+    let bits = status_field(entry, name).unwrap_or_default();
     u64::from_str_radix(bits.trim(), 16).unwrap_or_default()
 }
 

@@ -244,6 +244,7 @@ impl Supervisor {
             Signal::CONT if self.job.is_suspended() => false,
             // The keeper continues this process, so a SIGCONT here says nothing about the group.
             Signal::CONT => {
+                self.job.on_continued();
                 process.inspect(|process| self.job.restore_terminal(process));
                 true
             }
