@@ -126,9 +126,15 @@ pub const LEADERSHIP_BACKOFF_MAX: Duration = Duration::from_secs(15 * 60);
 pub const COMMIT_STALL: Duration = Duration::from_secs(2);
 /// How long a forwarded command may be missing from the log before it is forwarded again.
 pub const FORWARD_RETRY: Duration = Duration::from_millis(250);
-/// How long a server may know no leader before it refuses requests that need one. An election takes
-/// less.
-pub const LEADER_PATIENCE: Duration = Duration::from_secs(3);
+/// How long the leader may answer no ping before a follower holds back its commands.
+pub const LEADER_SILENCE: Duration = Duration::from_millis(300);
+/// How long a server may reach no leader before it ends and refuses requests that need one. An
+/// election takes less.
+pub const LEADER_PATIENCE: Duration = Duration::from_millis(2_500);
+/// Within this time a server that is cut off has ended all open requests.
+pub const CUT_OFF_NOTICE: Duration = Duration::from_secs(3);
+/// How many waits, and how many watches, such a server ends in one step.
+pub const DISMISSALS_MAX: usize = 256;
 /// How long a request may wait for the log before its client gets "outcome unknown".
 pub const REQUEST_PATIENCE: Duration = Duration::from_secs(10);
 /// The time after which the last group of the log is followed by an empty one (rule 12).
@@ -348,5 +354,10 @@ const _: () = {
     assert!(LOCK_DELAY_MS_MAX >> 16 == 0 && ENTRIES_MAX >> 16 == 0);
     assert!(GRACE.as_nanos() < Duration::from_millis(TTL_MS_MIN).as_nanos());
     assert!(PING_INTERVAL.as_millis() * 3 < ELECTION_TIMEOUT.as_millis());
+    // A server notices each of the two times at its next ping.
+    assert!(
+        LEADER_SILENCE.as_millis() + LEADER_PATIENCE.as_millis() + 2 * PING_INTERVAL.as_millis()
+            < CUT_OFF_NOTICE.as_millis()
+    );
     assert!(CHECK_QUORUM.as_millis() >= ELECTION_TIMEOUT.as_millis());
 };

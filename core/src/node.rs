@@ -337,6 +337,7 @@ impl Node {
             self.snapshots.wake_at(),
             self.digests.wake_at(),
             self.watches.wake_at(),
+            self.dismissal_wake_at(),
             self.levels_wake_at(),
             self.expiry_wake_at(),
         ];

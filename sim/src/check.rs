@@ -7,6 +7,7 @@
 pub mod belief;
 pub mod callers;
 pub mod calls;
+pub mod cut_off;
 pub mod deadlines;
 pub mod grants;
 pub mod history;

@@ -3,6 +3,7 @@
 use crate::check::Violations;
 use crate::check::belief::Beliefs;
 use crate::check::calls::Calls;
+use crate::check::cut_off::OpenRequests;
 use crate::check::history::History;
 use crate::check::places::Places;
 use crate::check::promises::Promises;
@@ -33,6 +34,8 @@ pub struct Checkers {
     pub beliefs: Beliefs,
     /// The calls of clients and their answers.
     pub calls: Calls,
+    /// The requests that each server has not answered.
+    pub open_requests: OpenRequests,
 }
 
 impl Checkers {
@@ -49,6 +52,7 @@ impl Checkers {
             places: Places::default(),
             beliefs: Beliefs::default(),
             calls: Calls::default(),
+            open_requests: OpenRequests::default(),
         }
     }
 

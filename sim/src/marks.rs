@@ -257,6 +257,7 @@ marks! {
     ToldWhatHappened = Case "told_what_happened",
     NothingHappened = Case "told_that_nothing_happened",
     HistoryCut = Case "told_that_more_happened_than_is_remembered",
+    AnsweredCutOff = Case "answered_cut_off",
     AnsweredUnknown = Case "answered_unknown",
     AnsweredNoQuorum = Case "answered_no_quorum",
     AnsweredNotReady = Case "answered_not_ready",

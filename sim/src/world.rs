@@ -308,7 +308,8 @@ impl World {
                 sent,
             } => self.ask(server, tag, *request, sent),
             Event::Gone { server, tag } => {
-                if self.servers[server].process_ref().is_some() {
+                if let Some(process) = self.servers[server].process_ref() {
+                    self.checkers.open_requests.on_gone(process, tag);
                     let last = self.checkers.history.applied();
                     self.checkers.history.callers.on_gone(tag, last);
                     let returns = false;

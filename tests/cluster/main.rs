@@ -24,6 +24,7 @@ mod limited;
 mod load;
 mod manual;
 mod metrics;
+mod moving_on;
 mod names;
 mod operators;
 mod oracle;

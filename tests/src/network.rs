@@ -161,6 +161,16 @@ impl Network {
         }
     }
 
+    /// Disconnects two servers from each other only.
+    ///
+    /// # Panics
+    ///
+    /// A command fails.
+    pub fn separate(&self, one: usize, other: usize) {
+        self.sends(one, other, false);
+        self.sends(other, one, false);
+    }
+
     /// Drops all packets from the other servers to this one, but not those in the other direction.
     ///
     /// # Panics

@@ -1,27 +1,55 @@
-//! Detects that this server has known no leader for longer than an election takes. Its clients are
-//! then told at once, so that they can try another server.
+//! Detects that this server has been of no use to its clients for longer than an election takes: it
+//! reaches no leader, or its disk takes none of the leader's entries. It then ends all open requests
+//! and refuses new ones, so that the clients go to another server.
 
 use super::Node;
 use super::output::Failure;
-use crate::limits::LEADER_PATIENCE;
+use crate::limits::{DISMISSALS_MAX, LEADER_PATIENCE};
 use crate::time::HostTime;
 
-/// Whether this server knows a leader.
+/// Whether a leader serves this server.
 #[derive(Debug, Default)]
 pub(super) struct Led {
-    /// Since when it has known none.
+    /// Since when none has.
     lost_at: Option<HostTime>,
-    /// Whether it has known one since its start.
+    /// Whether one has since this server's start.
     once: bool,
 }
 
 impl Node {
-    /// Records since when no leader is known.
+    /// Records since when no leader serves this server, and ends open requests if that is long ago.
     pub(super) fn tick_leader(&mut self) {
-        if self.replica.leader().is_some() {
+        if self.replica.is_served() {
             (self.led.lost_at, self.led.once) = (None, true);
         } else {
             self.led.lost_at = self.led.lost_at.or(Some(self.now));
+        }
+        if self.lacks_leader() {
+            self.dismiss_callers();
+        }
+    }
+
+    /// At once, while callers are left to be dismissed.
+    pub(super) fn dismissal_wake_at(&self) -> Option<HostTime> {
+        let has_callers = self.pending.waiters() > 0 || self.watches.len() > 0;
+        (has_callers && self.lacks_leader()).then_some(self.now)
+    }
+
+    /// Ends all commands that have a caller, and some of the waits and watches. Queries end in
+    /// [`Self::tick_reads`].
+    fn dismiss_callers(&mut self) {
+        if self.pending.has_command_callers() {
+            self.expire_commands();
+        }
+        // To the log a dismissed caller has disconnected, so a claim with a key or a session keeps
+        // its position.
+        for tag in self.pending.first_waiters(DISMISSALS_MAX) {
+            self.gone(tag, false);
+            self.fail(tag, Failure::CutOff);
+        }
+        for tag in self.watches.first(DISMISSALS_MAX) {
+            self.watches.gone(tag);
+            self.fail(tag, Failure::NoQuorum);
         }
     }
 
@@ -30,10 +58,10 @@ impl Node {
         self.replica.leader().is_some() || self.led.once && !self.lacks_leader()
     }
 
-    /// Whether this server has known no leader for so long that requests have no chance.
+    /// Whether no leader has served this server for so long that requests have no chance.
     pub(super) fn lacks_leader(&self) -> bool {
         let is_over = |since| self.now.since(since) >= LEADER_PATIENCE;
-        self.led.lost_at.is_some_and(is_over) && self.replica.leader().is_none()
+        self.led.lost_at.is_some_and(is_over) && !self.replica.is_served()
     }
 
     /// Refuses a request that needs a leader, if there has been none for a long time.

@@ -80,6 +80,11 @@ impl PendingCommands {
         self.tickets_by_tag.len()
     }
 
+    /// Whether a caller waits for the answer to a command.
+    pub(super) fn has_command_callers(&self) -> bool {
+        !self.by_tag.is_empty()
+    }
+
     pub(super) fn is_full(&self, queues: &Queues) -> bool {
         self.commands.len() >= queues.commands || self.tickets_by_tag.len() >= queues.waiters
     }
@@ -362,8 +367,8 @@ impl PendingCommands {
         self.check_at = soonest.into_iter().chain(forgets).min();
     }
 
-    /// Removes the callers that have waited too long, and returns their answers. Without a leader,
-    /// callers whose command was never appended get theirs at once.
+    /// Removes the callers that have waited too long, and returns their answers. Without a leader
+    /// that holds for all.
     ///
     /// A command that may still be decided stays without a caller, so that its result can be
     /// undone. This server's own commands stay, too.
@@ -375,8 +380,7 @@ impl PendingCommands {
                 return true;
             };
             let is_over = waiting.was_never_appended();
-            let is_hopeless = lacks_leader && is_over;
-            if now.since(waiting.born) < REQUEST_PATIENCE && !is_hopeless {
+            if now.since(waiting.born) < REQUEST_PATIENCE && !lacks_leader {
                 return true;
             }
             by_tag.remove(&tag);
@@ -384,6 +388,7 @@ impl PendingCommands {
             // A caller that leaves has a claim that waits.
             failed.push(match is_over && waiting.caller.is_request {
                 true => (tag, Failure::NoQuorum),
+                false if lacks_leader => (tag, Failure::CutOff),
                 false => (tag, Failure::Unknown),
             });
             // At the first level the result of a session's command is not undone, since there is no
@@ -502,15 +507,18 @@ impl Node {
         if self.pending.check_at.is_none_or(|at| self.now < at) {
             return;
         }
-        for (tag, failure) in self.pending.expired(self.now, self.lacks_leader()) {
-            self.fail(tag, failure);
-        }
+        self.expire_commands();
         self.pending.forget_outdated(self.machine.stamp());
         if self.pending.may_be_forgotten() {
             // These commands were lost on their way for so long that the log treats their numbers
             // as old.
             let unknown = self.settle_done();
             self.say_unknown(unknown);
+        }
+        if self.lacks_leader() {
+            // There may be a command for each dismissed caller, and none would get anywhere.
+            self.pending.check_at = Some(self.now.plus(FORGET_EVERY));
+            return;
         }
         // A leader already has its own proposals in its queue or in its log. The exceptions are
         // those for which its queue had no room, and those that came while it heard no majority.
@@ -521,6 +529,13 @@ impl Node {
         };
         let again = self.pending.again(self.now, which);
         self.propose_again(again);
+    }
+
+    /// Answers the callers of commands for which the log will have no answer in time.
+    pub(super) fn expire_commands(&mut self) {
+        for (tag, failure) in self.pending.expired(self.now, self.lacks_leader()) {
+            self.fail(tag, failure);
+        }
     }
 
     /// Tells these callers that the outcome of their requests is unknown.

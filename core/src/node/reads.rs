@@ -330,7 +330,7 @@ impl Node {
 
     pub(super) fn tick_reads(&mut self) {
         let now = self.now;
-        if self.reads.wake_at().is_none_or(|at| now < at) {
+        if self.reads.wake_at().is_none_or(|at| now < at) && !self.lacks_leader() {
             return;
         }
         let patience = if self.lacks_leader() {

@@ -76,6 +76,11 @@ impl Watches {
         self.all.len()
     }
 
+    /// At most so many of the watchers.
+    pub(super) fn first(&self, most: usize) -> Vec<Tag> {
+        self.all.keys().take(most).copied().collect()
+    }
+
     /// Checks what must hold between steps.
     pub(super) fn audit(&self) -> Result<(), &'static str> {
         let of_one = self.of_one.values().map(BTreeSet::len).sum::<usize>();
@@ -141,7 +146,7 @@ impl Node {
         if self.watches.len() >= self.limits.queues.watches {
             return Err(Failure::Busy);
         }
-        if self.replica.leader().is_none() {
+        if self.lacks_leader() || !self.was_led_lately() {
             return Err(Failure::NoQuorum); // other servers may know more events
         }
         if self.watches.len() == 0 {
@@ -302,10 +307,10 @@ impl Node {
         }
     }
 
-    /// The answer that ends a watch without an event. Without a leader it is an error, because this
-    /// server may have missed events.
+    /// The answer that ends a watch without an event. Long without a leader it is an error, because
+    /// other servers may know more events.
     fn timeout_reply(&self, watching: &Watching) -> Reply {
-        if self.replica.leader().is_none() {
+        if self.lacks_leader() {
             return Reply::Failed(Failure::NoQuorum);
         }
         let query = match &watching.what {

@@ -64,6 +64,11 @@ impl Replica {
         !self.is_full() && !self.disk.hangs(self.now)
     }
 
+    /// Whether entries are decided that this server cannot learn, because of its disk.
+    pub(super) fn is_stuck_behind(&self) -> bool {
+        self.catchup.known > self.log.decided() && !self.may_learn()
+    }
+
     pub(super) fn catchup_wake_at(&self) -> Option<HostTime> {
         let is_behind = self.catchup.known > self.log.decided() && !self.awaits_snapshot();
         is_behind.then(|| self.catchup.since.plus(BEHIND))

@@ -50,18 +50,19 @@ fn hear(replica: &mut Replica, ms: u64, message: Message) -> Vec<Effect> {
 #[test]
 fn a_frame_takes_so_many_proposals_however_small_they_are() {
     let mut replica = start(Recovered::default());
-    let ping = Message::Ping {
-        round: 1,
+    let pong = Message::Pong {
+        round: replica.rounds.round(),
+        promised: ballot(1, 2),
         beat: Beat {
             ballot: ballot(1, 2),
             beat: 1,
             stamp: ClusterTime::ZERO,
         },
         decided: Slot::new(0),
-        mark: crate::config::ConfigVersion::default(),
-        digest: None,
+        clock_ns: 0,
+        fitness: Fitness::default(),
     };
-    hear(&mut replica, 0, ping);
+    hear(&mut replica, 0, pong);
     let proposal = |number| Proposal {
         number,
         command: Bytes::new(),

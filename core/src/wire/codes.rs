@@ -268,7 +268,7 @@ pub const fn of_failure(failure: &Failure) -> Code {
         Failure::TooFast | Failure::UserTooFast(_) => TOO_FAST,
         Failure::NotReady(_) => NOT_READY,
         Failure::NoQuorum | Failure::Stalled => NO_QUORUM,
-        Failure::Unknown => OUTCOME_UNKNOWN,
+        Failure::Unknown | Failure::CutOff => OUTCOME_UNKNOWN,
         Failure::BadProof => BAD_PROOF,
         Failure::Invalid(_) => INVALID,
         Failure::Unauthenticated(_) => UNAUTHENTICATED,

@@ -107,7 +107,7 @@ impl Callers {
             | Failure::Forbidden(_)
             | Failure::NoSuchZone
             | Failure::Invalid(_) => true,
-            Failure::Unknown => false,
+            Failure::Unknown | Failure::CutOff => false,
         };
         // The claim of a user that lost its right was in the queue already, and leaves it.
         let is_barred = matches!(failure, Failure::Unauthenticated(_) | Failure::Forbidden(_));

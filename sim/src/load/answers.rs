@@ -545,8 +545,11 @@ impl Client {
             }
             Failure::DiskFull => scene.marks.hit(Mark::AnsweredDiskFull),
             Failure::TooFast | Failure::UserTooFast(_) => {}
-            Failure::NotReady(_) => {
-                scene.marks.hit(Mark::AnsweredNotReady);
+            Failure::NotReady(_) | Failure::CutOff => {
+                scene.marks.hit(match failure {
+                    Failure::CutOff => Mark::AnsweredCutOff,
+                    _ => Mark::AnsweredNotReady,
+                });
                 // Another server may be ready: the client asks it soon, without waiting for its
                 // patience to end.
                 let attempts = op.sent;

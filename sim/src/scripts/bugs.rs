@@ -266,15 +266,15 @@ fn heard_again(s: &mut Stage) {
     s.elect();
     s.say(
         "Heard again. The link between 1 and 3 is cut, and 2 tells 3 that 1 leads. Bob's command is lost on its way to 1.\n\
-         The bug: the pauses between attempts grow to 4 s, and the return of the leader changed\n\
+         The bug: the command waited for its next attempt, and the return of the leader changed\n\
          nothing. Now the command is sent again at once.",
     );
     s.cut(1, 3);
     s.cut(3, 1);
     s.pass(100);
     s.acquire("bob", 3, 5_000, 0);
-    s.pass(4_500);
-    s.say("The next try would be in three seconds.");
+    s.pass(1_760);
+    s.say("3 holds back its retries, since 1 answers no ping. The next one would be in 240 ms.");
     s.mend();
     s.pass(100);
 }

@@ -87,6 +87,7 @@ impl World {
             let place = (node_id(server), process.boot);
             let is_abandoned = self.now > sent + SECOND && !self.asked.contains_key(&tag);
             self.marks.sometimes(is_abandoned, Mark::AbandonedArrives);
+            self.checkers.open_requests.on_asked(process, tag);
             let history = &mut self.checkers.history;
             history.callers.on_asked(place, tag, &request);
             let has_waited_here = request.timing.arrived.is_some();

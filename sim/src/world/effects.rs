@@ -428,6 +428,9 @@ impl World {
             self.mark_arrival(to, (frame.from, boot), &message);
         }
         let from = node_id(frame.from);
+        if let (Message::Pong { .. }, Some(process)) = (&message, self.servers[to].process_ref()) {
+            self.checkers.open_requests.on_pong(process, from);
+        }
         self.tell(
             to,
             Input::Peer {

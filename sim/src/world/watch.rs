@@ -29,6 +29,11 @@ impl World {
         }
         let server = &self.servers[index];
         self.checkers.watch(server, outputs, &mut self.marks);
+        if let Some(process) = server.process_ref() {
+            let round = (process, server.clock.clone().read(self.now));
+            let (open, errors) = (&mut self.checkers.open_requests, &mut self.checkers.errors);
+            open.on_round(round, outputs, errors);
+        }
         self.judge_delays(index);
     }
 

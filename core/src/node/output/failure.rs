@@ -32,6 +32,12 @@ pub enum Failure {
     /// later.
     #[error("no answer in time; it may have happened or may yet")]
     Unknown,
+    /// The request was open when this server stopped serving. It may have been done, or may be done
+    /// later. A claim with a key or a session keeps its position.
+    #[error(
+        "this server can't follow the cluster; the request may have taken effect or may yet: repeat it with the same key at another server"
+    )]
+    CutOff,
     /// The request waited for `REQUEST_PATIENCE` at this server before the node got it. Nothing was
     /// changed.
     #[error("the server was paused or blocked, and the request is too old; nothing was changed")]

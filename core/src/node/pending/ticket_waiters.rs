@@ -41,6 +41,11 @@ impl PendingCommands {
         })
     }
 
+    /// At most so many of the callers that wait for a ticket.
+    pub(in crate::node) fn first_waiters(&self, most: usize) -> Vec<Tag> {
+        self.tickets_by_tag.keys().take(most).copied().collect()
+    }
+
     /// The callers of a ticket, without those that have asked to leave.
     pub(in crate::node) fn staying(&self, ticket: TicketId) -> Vec<Tag> {
         let waiters = self.tickets.get(&ticket);

@@ -401,7 +401,7 @@ fn a_follower_that_hears_its_leader_again_resends_at_once() {
     world.cut.extend([(leader, other), (other, leader)]);
     world.run(MS * 100);
     let tag = world.ask(other, Client::None, acquire("a", 0));
-    world.run(Duration::from_secs(6));
+    world.run(MS * 2_020); // just after a retry
     assert_eq!(world.leader(), leader, "the third one tells of it");
     assert!(world.reply(tag).is_none());
     world.cut.clear();

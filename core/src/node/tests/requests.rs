@@ -9,6 +9,7 @@ use crate::node::input::{Convert, Proof, Token};
 use crate::query::LockView;
 
 mod abandoned_tickets;
+mod cut_off;
 mod deadlines;
 mod unheard;
 
@@ -563,7 +564,7 @@ fn what_was_decided_too_late_for_a_caller_without_a_name_is_undone() {
     world.cut.extend([(1, 2), (1, 3), (2, 3), (3, 2), (3, 1)]);
     let tag = world.ask(2, Client::None, forever);
     world.run(REQUEST_PATIENCE + MS * 500);
-    assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::Unknown)));
+    assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::CutOff)));
     world.cut.clear();
     world.run(MS * 3000);
     assert!(view(&mut world, 3, "a").holders.is_empty());

@@ -2,13 +2,27 @@
 
 use super::Leading;
 use crate::ids::NodeId;
-use crate::limits::PROPOSALS_MAX;
+use crate::limits::{LEADER_SILENCE, PROPOSALS_MAX};
 use crate::replica::message::{Message, Proposal, Refused};
 use crate::replica::{Effect, Replica, Role};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 impl Replica {
+    /// The leader, if it is this server or answers its pings. A follower also knows a leader of
+    /// which it only hears through others.
+    fn reachable_leader(&self) -> Option<NodeId> {
+        let leader = self.leader()?;
+        let heard_at = self.peers.get(&leader).and_then(|peer| peer.heard_at);
+        let answers = heard_at.is_some_and(|at| self.now.since(at) < LEADER_SILENCE);
+        (answers || leader == self.config.me()).then_some(leader)
+    }
+
+    /// Whether this server can get its proposals to a leader, and learn what becomes of them.
+    pub fn is_served(&self) -> bool {
+        self.reachable_leader().is_some() && !self.is_stuck_behind()
+    }
+
     /// Asks for `proposals` of this server to be decided.
     pub fn propose(&mut self, proposals: Vec<Proposal>, out: &mut Vec<Effect>) {
         let me = self.config.me();
@@ -74,7 +88,7 @@ impl Replica {
             return;
         }
         let forwards = core::mem::take(&mut self.forwards);
-        let Some(leader) = self.leader() else {
+        let Some(leader) = self.reachable_leader() else {
             let numbers = forwards.iter().map(|proposal| proposal.number).collect();
             return out.push(Effect::Unsent { numbers });
         };

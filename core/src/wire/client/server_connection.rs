@@ -177,7 +177,11 @@ impl ServerConnection {
         let is_silent = matches!(
             reply,
             Reply::Failed(
-                Failure::NoQuorum | Failure::Stalled | Failure::Busy | Failure::NotReady(_)
+                Failure::NoQuorum
+                    | Failure::CutOff
+                    | Failure::Stalled
+                    | Failure::Busy
+                    | Failure::NotReady(_)
             )
         );
         if !is_silent {

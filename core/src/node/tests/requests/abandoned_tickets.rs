@@ -314,13 +314,13 @@ fn waiters_of_a_server_that_died_do_not_hold_up_others() {
     }
 }
 
-/// The claims of clients that are connected to a server which is cut off stay in the queue, and are
-/// served once it is back.
+/// The claim of a client whose server is cut off stays in the queue, and is served once the client
+/// asks again.
 #[test]
 fn a_client_keeps_its_position_while_its_server_is_cut_off() {
     let mut world = cluster();
     let held = holds(&mut world);
-    let waits = world.ask(3, Client::None, acquire("a", 600_000));
+    world.ask(3, key(1), acquire("a", 600_000));
     world.run(MS);
     let next = world.ask(1, Client::None, acquire("a", 600_000));
     world.isolate(3);
@@ -328,9 +328,11 @@ fn a_client_keeps_its_position_while_its_server_is_cut_off() {
     world.ask(2, Client::None, Ask::release(held));
     world.run(MS * 1_100);
     let passed = proof(&grant(&world, next));
-    world.run(MS * 60_000);
+    world.ask(1, Client::None, acquire("a", 600_000));
+    world.run(MS * 5_000);
     world.cut.clear();
-    world.run(MS * 3_000);
+    world.run(MS * 1_000);
+    let waits = world.ask(3, key(1), acquire("a", 600_000));
     world.ask(2, Client::None, Ask::release(passed));
     world.run(MS * 50);
     assert!(grant(&world, waits).0.fence > Fence::default());
@@ -415,11 +417,11 @@ fn a_client_whose_claim_waits_does_not_hear_that_nothing_was_changed() {
     let tag = world.ask(3, key(1), acquire("a", 600_000));
     world.run(MS * 50);
     world.isolate(3);
-    world.run(MS * 5_000);
+    world.run(MS * 1_000);
     let returns = true;
     world.step(3, Input::Gone { tag, returns });
-    world.run(MS * 11_000);
-    assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::Unknown)));
+    world.run(LEADER_PATIENCE);
+    assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::CutOff)));
 }
 
 /// The commands of the first callers may still be decided, so this server remembers them for a

@@ -95,13 +95,15 @@ fn a_replaced_api_key_gets_no_lock_by_asking_twice() {
 #[test]
 fn other_changes_do_not_hide_that_a_right_was_removed() {
     let (mut world, far) = three();
-    world.isolate(far);
+    world.is_lost = |_, message| matches!(message, Message::Forward { .. });
     let tag = ask_at(&mut world, far, LOCK);
     configure(&mut world, Change::Disallow(rule("ci")));
     for _ in 0..CONFIG_HISTORY_MAX {
         configure(&mut world, Change::Policy(Policy::default()));
     }
-    heal(&mut world);
+    assert_eq!(world.reply(tag), None);
+    world.is_lost = |_, _| false;
+    world.run(MS * 4_100);
     assert!(world.reply(tag).is_some_and(is_forbidden));
     assert!(is_free(&world));
 }
