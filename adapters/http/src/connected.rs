@@ -15,9 +15,11 @@ use std::time::Duration;
 use tenure_core::client::belief;
 use tenure_core::machine::answer::Answer;
 use tenure_core::machine::command::{Acquire, Client};
+use tenure_core::machine::key::KeyKind;
 use tenure_core::node::input::{Ask, Proof, Watch, Watched};
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::query::{Claim, EventId, EventQuery, Scope, Transition, What};
+use tenure_core::wire::codes;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{clock, select, spawn};
 
@@ -104,18 +106,28 @@ async fn hold(context: Context, proof: Proof, lines: mpsc::Sender<Bytes>) {
             () = lines.closed() => break,
             _ = certificate.ends() => return,
             () = clock::sleep_until(until) => return,
-            () = is_over(&context, &proof, &mut since) => {}
+            watched = is_over(&context, &proof, &mut since) => if watched.is_err() {
+                return;
+            },
             () = clock::sleep(pause) => {}
         }
     }
     // The client disconnected, so the lock is released. In all other cases the end of the answer
     // tells the client to stop, and the lock lasts until it expires.
-    let gateway = &context.state().gateway;
-    gateway.give_back(context.zone(), release(proof));
+    let ending = match proof.key.kind() == KeyKind::Channel {
+        // The item may be what killed its worker.
+        true => Ask::FailAttempt { proof },
+        false => release(proof),
+    };
+    context.state().gateway.give_back(context.zone(), ending);
 }
 
-/// Waits for an event that may have ended the grant.
-async fn is_over(context: &Context, proof: &Proof, since: &mut Option<EventId>) {
+/// Waits for an event that may have ended the grant. Fails if this server is cut off.
+async fn is_over(
+    context: &Context,
+    proof: &Proof,
+    since: &mut Option<EventId>,
+) -> Result<(), Problem> {
     let ends = |one: &Transition| {
         let ended = [
             What::Released,
@@ -137,9 +149,10 @@ async fn is_over(context: &Context, proof: &Proof, since: &mut Option<EventId>) 
             Ok(Reply::Events { page, .. }) => {
                 *since = Some(page.upto);
                 if page.is_cut || page.transitions.iter().any(ends) {
-                    return;
+                    return Ok(());
                 }
             }
+            Err(problem) if problem.is(codes::NO_QUORUM) => return Err(problem),
             // The next renewal shows it, too.
             Ok(_) | Err(_) => std::future::pending().await,
         }
