@@ -89,6 +89,7 @@ pub(crate) async fn login(login: &LogIn) -> Result<(), Exit> {
     };
     let (me, cluster) = (read("/v1/me").await?, read("/v1/cluster").await?);
     let servers = list(&cluster["servers"]).iter();
+    let servers = servers.filter(|server| server["role"] != "quorum-only");
     let endpoints = servers.filter_map(|server| server["client"].as_str().map(str::to_owned));
     let known = Login {
         endpoints: endpoints.collect(),

@@ -251,6 +251,13 @@ fn entered_of(entered: u32) -> Option<u32> {
     (entered > 0).then_some(entered)
 }
 
+impl GrantBody<'_> {
+    /// The same grant with its `location`.
+    pub(crate) fn at(self, location: Option<String>) -> Self {
+        Self { location, ..self }
+    }
+}
+
 /// The lock was granted. `warnings` tell the client what it may have meant differently.
 pub(crate) fn granted(
     (grant, token): (&Grant, &TokenText),
@@ -258,8 +265,8 @@ pub(crate) fn granted(
     slot: Slot,
     warnings: Vec<String>,
 ) -> Response {
-    let mut body = GrantBody::of(grant, token);
-    (body.location, body.item) = (location, item.map(ItemBody::of));
+    let mut body = GrantBody::of(grant, token).at(location);
+    body.item = item.map(ItemBody::of);
     body.warnings.extend(warnings.into_iter().map(Cow::Owned));
     let mut response = ok(slot, &body);
     if grant.replayed {

@@ -6,7 +6,7 @@ use crate::gateway::Call;
 use crate::problem::{Answered, Problem};
 use std::time::Duration;
 use tenure_core::ids::TicketId;
-use tenure_core::machine::answer::{Answer, Refusal};
+use tenure_core::machine::answer::{Answer, Grant, Refusal};
 use tenure_core::machine::key::KeyKind;
 use tenure_core::machine::parts::Part;
 use tenure_rt::clock;
@@ -88,13 +88,17 @@ pub(crate) fn end(
 ) -> Answered {
     match (answer, held) {
         (Answer::Granted(grant), Some((token, item))) => {
-            let is_plain = |part: &Part| part.key.kind() == KeyKind::Plain;
-            let is_named = grant.parts.iter().all(is_plain);
-            let location = (!is_named).then(|| context.address_of(grant.key()));
-            let found = (location, item.as_deref());
+            let found = (location(context, &grant), item.as_deref());
             Ok(answers::granted((&grant, &token), found, slot, warnings))
         }
         (Answer::Refused(refusal), _) => Err(Problem::refused(refusal, position, slot)),
         (answer, _) => Err(refused(answer, slot)),
     }
+}
+
+/// The address of a grant whose locks the server has chosen.
+pub(crate) fn location(context: &Context, grant: &Grant) -> Option<String> {
+    let is_plain = |part: &Part| part.key.kind() == KeyKind::Plain;
+    let is_named = grant.parts.iter().all(is_plain);
+    (!is_named).then(|| context.address_of(grant.key()))
 }

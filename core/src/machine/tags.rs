@@ -57,7 +57,7 @@ impl Tags {
         Ok(())
     }
 
-    /// Reads what `Display` writes. An empty text is the empty set.
+    /// Reads what `Display` writes, with or without the braces. An empty text is the empty set.
     ///
     /// # Errors
     ///
@@ -65,6 +65,9 @@ impl Tags {
     pub fn from_text(text: &str) -> Result<Self, KeyError> {
         match text {
             "" | "{}" => Ok(Self::NONE),
+            _ if !text.trim_start().starts_with('{') => {
+                Self::from_text(&alloc::format!("{{{text}}}"))
+            }
             _ => Self::parse(Key::from_text(text)?.bytes().clone()),
         }
     }

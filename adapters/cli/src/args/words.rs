@@ -144,12 +144,7 @@ pub(crate) fn part(text: &str) -> Result<Part, String> {
 
 /// Parses pairs that are written on a lock, as `kind="gpu", rack=5u8`, with or without braces.
 pub(crate) fn tags(text: &str) -> Result<Tags, String> {
-    let has_braces = text.trim_start().starts_with('{');
-    let tags = match has_braces || text.is_empty() {
-        true => Tags::from_text(text),
-        false => Tags::from_text(&format!("{{{text}}}")),
-    };
-    tags.map_err(|error| error.to_string())
+    Tags::from_text(text).map_err(|error| error.to_string())
 }
 
 /// Parses a condition on the labels of a lock. Pairs as they were written on the lock are a

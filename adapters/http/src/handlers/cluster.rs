@@ -2,9 +2,10 @@
 
 use crate::context::{Context, unexpected};
 use crate::document::{documents, ok};
+use crate::handlers::config::role;
 use crate::params::requests;
 use crate::problem::{Answered, Problem};
-use tenure_core::config::{Config, Member};
+use tenure_core::config::{Config, Member, Role};
 use tenure_core::ids::NodeId;
 use tenure_core::node::input::{Admin, Ask};
 use tenure_core::node::output::Reply;
@@ -34,6 +35,8 @@ documents! {
         http: &'a str = &member.http,
         client: &'a str = &member.client,
         location: &'a str = &member.location,
+        /// If it is no full voter: `observer`, or `quorum-only`, which takes no clients.
+        role?: Option<&'static str> = (member.role != Role::Voter).then(|| role(member.role)),
         leader: bool = leader == Some(member.node),
     }
 }

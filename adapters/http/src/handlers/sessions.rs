@@ -15,6 +15,7 @@ use crate::document::{documents, labelled, lossy, ok, texts};
 use crate::handlers::tickets::WaitingBody;
 use crate::params::{Lives, requests};
 use crate::problem::{Answered, Problem};
+use crate::waits::location;
 use bytes::Bytes;
 use std::borrow::Cow;
 use tenure_core::ids::{Fence, SessionId};
@@ -76,16 +77,17 @@ documents! {
     }
 
     /// The state of a session, for a client that knows only the secret.
-    struct BelongingsBody<'a> of(view: &'a SessionContents, tokens: &[Token], cursors: &Cursors) {
+    struct BelongingsBody<'a> of(view: &'a SessionContents, tokens: &[Token], context: &Context) {
         session: String = view.session.to_hex(),
         identifier: Cow<'a, str> = lossy(&view.identifier),
         ttl_ms: u64 = view.ttl_ms,
         remaining_ms: u64 = view.remaining_ms,
         /// A number that no request has used so far.
         next_seq: u64 = view.next.get(),
-        grants: Vec<GrantBody<'a>> = view.grants.iter().zip(tokens).map(with_token).collect(),
+        grants: Vec<GrantBody<'a>> =
+            view.grants.iter().zip(tokens).map(|held| with_token(context, held)).collect(),
         tickets: Vec<WaitingBody<'a>> = view.waiting.iter().map(WaitingBody::of).collect(),
-        cursor?: Option<String> = cursors.next(&view.grants, view.more, |last| last.fence),
+        cursor?: Option<String> = context.cursors().next(&view.grants, view.more, |last| last.fence),
     }
 
     /// A session with some of its locks and tickets.
@@ -109,9 +111,10 @@ documents! {
 }
 
 /// A grant of a session, whose token is never bound to a key.
-fn with_token<'a>((grant, &token): (&'a Grant, &Token)) -> GrantBody<'a> {
+fn with_token<'a>(context: &Context, (grant, &token): (&'a Grant, &Token)) -> GrantBody<'a> {
     let (fence, key) = (grant.fence, None);
-    GrantBody::of(grant, &TokenText { fence, token, key })
+    let body = GrantBody::of(grant, &TokenText { fence, token, key });
+    body.at(location(context, grant))
 }
 
 /// Lists the sessions.
@@ -183,7 +186,7 @@ pub(crate) async fn show(context: Context, fields: Box<ShowSession>) -> Answered
             slot,
         } => {
             let contents = contents.map_err(|why| Problem::refused(why, None, slot))?;
-            Ok(ok(slot, &BelongingsBody::of(&contents, &tokens, cursors)))
+            Ok(ok(slot, &BelongingsBody::of(&contents, &tokens, &context)))
         }
         reply => Err(unexpected(reply)),
     }

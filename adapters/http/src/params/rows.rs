@@ -19,10 +19,10 @@ use std::num::NonZeroU32;
 use tenure_core::config::{Access, Enforcement, Role};
 use tenure_core::ids::{Fence, NodeId, RequestSeq, TicketId, Version};
 use tenure_core::limits::{
-    ADDRESS_BYTES_MAX, FIXED_MS_MAX, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX, ITEM_BYTES_MAX,
-    ITEM_DELAY_MS_MAX, LOCATION_BYTES_MAX, LOCK_DELAY_MS_MAX, NAME_BYTES_MAX, PAGE_MAX,
-    PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX, SELECTOR_BYTES_MAX,
-    TAGS_BYTES_MAX, VALUE_BYTES_MAX, WAIT_MS_MAX, ZONE_NAME_BYTES_MAX,
+    ADDRESS_BYTES_MAX, FIXED_MS_MAX, HOLDER_BYTES_MAX, ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX,
+    LOCATION_BYTES_MAX, LOCK_DELAY_MS_MAX, NAME_BYTES_MAX, PAGE_MAX, PERMITS_MAX,
+    PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX, SELECTOR_BYTES_MAX, TAGS_BYTES_MAX,
+    VALUE_BYTES_MAX, WAIT_MS_MAX, ZONE_NAME_BYTES_MAX,
 };
 use tenure_core::machine::command::Mode;
 use tenure_core::machine::key::Key;
@@ -187,8 +187,8 @@ fields! {
         "The `renewal` of the last answer, or 0 after the grant. Only with it does a shorter `ttl` move the end of the lease earlier.";
     reentrant: bool = FLAG, Flag, "true", "The session can take the lock again while it holds it.";
     all_entries: bool = FLAG, Flag, "true", "Release the lock even if the session has taken it several times.";
-    identifier: String = By(values::text), Text(IDENTIFIER_BYTES_MAX), "web-1",
-        "A name for the client: any text, or pairs such as `{app=\"web\"}` in any order. No two open sessions can have the same.";
+    identifier: String = By(values::identifier), TextOr(PAIRS), "web-1",
+        "A name for the client: any text of at most 1 KiB, or pairs in any order, given like `key_values` or as text: `{app=\"web\"}`. No two open sessions can have the same.";
     threads: bool = FLAG, Flag, "true",
         "Several threads use this session: one can release a lock while another waits, so deadlocks are not detected.";
     version: Version = Parsed(|text| number(text).map(Version::new), "expected the `version` of another answer"),

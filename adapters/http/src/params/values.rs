@@ -8,7 +8,9 @@ use crate::willow;
 use std::str::FromStr;
 use tenure_core::config::Role;
 use tenure_core::ids::{NodeId, RequestSeq};
-use tenure_core::limits::{ITEM_BYTES_MAX, PERMITS_MAX, TTL_MS_MAX, TTL_MS_MIN};
+use tenure_core::limits::{
+    IDENTIFIER_BYTES_MAX, ITEM_BYTES_MAX, PERMITS_MAX, TTL_MS_MAX, TTL_MS_MIN,
+};
 use tenure_core::machine::command::Mode;
 use tenure_core::machine::key::Key;
 use tenure_core::machine::tags::Tags;
@@ -104,12 +106,25 @@ pub(super) fn word(field: &FieldSpec, value: RawField<'_>) -> Result<String, Pro
 
 /// Text of a limited size.
 pub(super) fn text(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
-    let (text, bytes_max) = (value.text(field.name())?, field.bytes_max());
+    let text = value.text(field.name())?.into_owned();
+    at_most(field.bytes_max(), field, text)
+}
+
+/// The identifier of a session: any text, or typed pairs in JSON.
+pub(super) fn identifier(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
+    let text = match value.structured() {
+        Some(json) => keys::of_pairs(field.name(), json)?.to_string(),
+        None => value.text(field.name())?.into_owned(),
+    };
+    at_most(IDENTIFIER_BYTES_MAX, field, text)
+}
+
+fn at_most(bytes_max: usize, field: &FieldSpec, text: String) -> Result<String, Problem> {
     if text.len() > bytes_max {
         let detail = format!("it has {} bytes; the maximum is {bytes_max}", text.len());
         return Err(Problem::bad_value(field.name(), detail));
     }
-    Ok(text.into_owned())
+    Ok(text)
 }
 
 /// A number within the limits of its field.

@@ -11,7 +11,8 @@ use axum::body::to_bytes;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use std::fmt::Write;
-use tenure_core::ids::{Fence, NodeId, SessionId, Slot, TicketId, Version, ZoneId};
+use tenure_core::config::{Config, Role};
+use tenure_core::ids::{ClusterId, Fence, NodeId, SessionId, Slot, TicketId, Version, ZoneId};
 use tenure_core::machine::answer::{Blocker, Grant, Refusal, Table};
 use tenure_core::machine::command::{Life, Mode};
 use tenure_core::machine::key::{Key, Value};
@@ -281,6 +282,26 @@ fn documents_are_for_ever() {
         GOLDEN.trim_end(),
         "documents changed:\n{written}"
     );
+}
+
+#[test]
+fn the_cluster_tells_which_server_takes_no_clients() {
+    let mut members = super::world::config(3).members().to_vec();
+    members[2].role = Role::QuorumOnly;
+    let nodes = members.iter().map(|member| member.node).collect();
+    let config = Config::new(ClusterId([7; 16]), NodeId::new(1), members);
+    let reply = Reply::Servers {
+        nodes,
+        leader: None,
+        applied: Slot::new(1),
+        digest: 0,
+    };
+    let response = cluster::servers(&config.expect("it is a cluster"), reply);
+    let body = response.expect("they are servers").into_body();
+    let bytes = block_on(to_bytes(body, 1 << 20)).expect("the runtime starts");
+    let json: serde_json::Value =
+        serde_json::from_slice(&bytes.expect("it is in memory")).expect("it is JSON");
+    assert_eq!(json["servers"][2]["role"], "quorum-only");
 }
 
 /// The status of a code in the table of the manual: `| status | codes | …`.

@@ -2,7 +2,8 @@
 
 use super::sockets::{say, serve_at_free_port};
 use super::world::{Got, World, test};
-use axum::http::Method as M;
+use axum::body::Body;
+use axum::http::{Method as M, Request};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use tenure_core::limits::ITEM_BYTES_MAX;
@@ -73,6 +74,38 @@ fn a_worker_gets_one_item_of_a_channel_at_a_time() {
             json!([0]),
             "a release is no attempt"
         );
+    });
+}
+
+#[test]
+fn a_worker_that_loses_its_connection_has_failed_its_attempt() {
+    test(async {
+        let world = World::real().await;
+        world.push("attempts=1&data=deadly").await;
+        world.push("data=harmless").await;
+        let request = Request::post(format!("{TAKE}?ttl=connection")).body(Body::empty());
+        let answer = world.begin(request.expect("it is a request")).await;
+        assert_eq!(answer.status(), 200);
+        drop(answer);
+        assert_eq!(data(&world.take("wait=20s").await), "harmless");
+        assert_eq!(world.items("state=failed", "data").await, json!(["deadly"]));
+    });
+}
+
+#[test]
+fn a_restarted_worker_finds_the_address_of_its_item_in_its_session() {
+    test(async {
+        let world = World::real().await;
+        let pairs = r#"{"identifier":{"host":{"type":"string","value":"a"}}}"#;
+        let session = world.send_body(M::POST, "/v1/sessions", pairs).await;
+        assert_eq!(session.str("identifier"), r#"{host="a"}"#);
+        let secret = format!("lock-session: {}", session.str("secret"));
+        let (by, take) = ([secret.as_str()], format!("{TAKE}?seq=1"));
+        world.push("").await;
+        let taken = world.ask(M::POST, &take, &by, "").await;
+        let address = format!("/v1/sessions/{}", session.str("session"));
+        let shown = world.ask(M::GET, &address, &by, "").await.json();
+        assert_eq!(shown["grants"][0]["location"], *taken.str("location"));
     });
 }
 

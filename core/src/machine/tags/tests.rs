@@ -9,6 +9,7 @@ fn a_set_of_pairs_is_read_as_it_is_written() {
     for (written, read) in [
         ("{}", ""),
         ("{}", "{}"),
+        (r#"{env="prod", shard=5u8}"#, r#"shard=5u8, env="prod""#),
         (r#"{env="prod", shard=5u8}"#, r#"{shard=5u8,env="prod"}"#),
     ] {
         let tags = text(read).unwrap();
@@ -24,7 +25,8 @@ fn a_set_of_pairs_is_read_as_it_is_written() {
 
 #[test]
 fn what_is_no_set_of_pairs_is_refused() {
-    assert_eq!(text("deploy/prod"), Err(KeyError::Reserved));
+    assert!(text("deploy/prod").is_err_and(|why| why != KeyError::Reserved));
+    assert_eq!(text("_a=1u8"), Err(KeyError::Reserved));
     assert!(matches!(text("{a=1u8, a=2u8}"), Err(KeyError::Duplicate)));
     let long = "x".repeat(TAGS_BYTES_MAX);
     let pairs = [("a", Value::String(long))];
