@@ -21,6 +21,7 @@ pub mod net;
 #[cfg(not(madsim))]
 mod resolver;
 pub mod signal;
+pub mod standby;
 mod start;
 pub mod tls;
 
@@ -47,6 +48,29 @@ where
     // With one type, tokio's code for tasks is compiled once, not for each task.
     let task: Pin<Box<dyn Future<Output = F::Output> + Send>> = Box::pin(task);
     tokio::spawn(task)
+}
+
+/// Runs `work`, which may block, on a thread of a pool. The runtime waits for it when it ends.
+///
+/// # Errors
+///
+/// `work` panicked.
+#[cfg(not(madsim))]
+pub async fn run_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> std::io::Result<T> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.map_err(std::io::Error::other)
+}
+
+/// Runs `work` at once, since the simulator has only one thread.
+///
+/// # Errors
+///
+/// None.
+#[cfg(madsim)]
+pub async fn run_blocking<T>(work: impl FnOnce() -> T) -> std::io::Result<T> {
+    Ok(work())
 }
 
 #[cfg(all(test, not(madsim)))]

@@ -21,11 +21,14 @@ pub fn block_on<F: Future>(main: F) -> io::Result<F::Output> {
 /// optimizations.
 #[cfg(not(madsim))]
 fn run(poll: &mut dyn FnMut(&mut std::task::Context<'_>) -> std::task::Poll<()>) -> io::Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
-    runtime.block_on(std::future::poll_fn(poll));
+    runtime()?.block_on(std::future::poll_fn(poll));
     Ok(())
+}
+
+#[cfg(not(madsim))]
+pub(crate) fn runtime() -> io::Result<tokio::runtime::Runtime> {
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    builder.enable_all().build()
 }
 
 /// In the simulator the harness starts everything, so this only fails.

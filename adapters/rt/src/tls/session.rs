@@ -225,9 +225,7 @@ async fn aside<T: Send + 'static>(
     /// One for each kind of handshake.
     static TURNS: [LifoSemaphore; 3] = [const { LifoSemaphore::new(COMPUTED_AT_ONCE) }; 3];
     let _place = TURNS[queue as usize].take().await;
-    tokio::task::spawn_blocking(work)
-        .await
-        .map_err(io::Error::other)
+    crate::run_blocking(work).await
 }
 
 /// The simulator has only one thread.

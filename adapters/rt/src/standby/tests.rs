@@ -1,0 +1,54 @@
+use super::{block_on, has_call, make_call, submit};
+use crate::sync::oneshot;
+use crate::{clock, spawn};
+use std::sync::mpsc::{Sender, channel};
+use std::thread::{self, ThreadId};
+use std::time::Duration;
+
+/// Begins a call that hangs until the sender is dropped. It then reports its thread.
+async fn hang() -> (Sender<()>, oneshot::Receiver<ThreadId>) {
+    let (release, released) = channel::<()>();
+    let (tell, told) = oneshot::channel();
+    let submitted = submit(Box::new(move || {
+        let waited = released.recv_timeout(Duration::from_secs(20));
+        assert_eq!(waited, Err(std::sync::mpsc::RecvTimeoutError::Disconnected));
+        tell.send(thread::current().id()).expect("the test waits");
+    }));
+    assert!(submitted.is_ok() && has_call());
+    make_call().await;
+    (release, told)
+}
+
+#[test]
+fn tasks_and_timers_run_while_a_call_hangs_and_the_main_thread_returns() {
+    let main = thread::current().id();
+    let ran = block_on(async {
+        for _ in 0..3 {
+            let (release, told) = hang().await;
+            assert_ne!(thread::current().id(), main);
+            let timer = spawn(clock::sleep(Duration::from_millis(1)));
+            timer.await.expect("no panic");
+            assert!(submit(Box::new(|| ())).is_err(), "one call at a time");
+            drop(release);
+            assert_eq!(told.await, Ok(main));
+            while thread::current().id() != main {
+                crate::yield_now().await;
+            }
+        }
+    });
+    ran.expect("the runtime starts");
+}
+
+#[test]
+fn the_main_future_may_end_on_the_standby_thread() {
+    let ended = block_on(async { hang().await.1 });
+    assert!(ended.expect("the runtime starts").try_recv().is_ok());
+}
+
+#[test]
+fn a_call_without_a_standby_thread_is_refused() {
+    let is_refused = || async { submit(Box::new(|| ())).is_err() };
+    assert!(crate::block_on(is_refused()).expect("the runtime starts"));
+    let in_task = block_on(async { spawn(is_refused()).await });
+    assert!(in_task.expect("the runtime starts").expect("no panic"));
+}

@@ -1,0 +1,147 @@
+//! The main thread and the standby thread, which take turns in one runtime.
+
+use super::{Call, NEXT_CALL};
+use crate::lock;
+use std::future::poll_fn;
+use std::io;
+use std::sync::Mutex;
+use std::task::{Context, Poll, Waker};
+use std::thread::{self, Thread};
+use std::time::Duration;
+use tokio::runtime::Runtime;
+
+/// How often the standby thread looks at the main one. It takes over if it finds the same call
+/// twice.
+const LOOK_EVERY: Duration = Duration::from_millis(5);
+/// After this many looks without a call it sleeps until the next call, which then pays for waking it.
+const IDLE_LOOKS_MAX: u32 = 400;
+
+type PollMain<'f> = &'f mut (dyn FnMut(&mut Context<'_>) -> Poll<()> + Send);
+
+struct Shared<'f> {
+    runtime: Runtime,
+    /// Locked by the thread that is in the runtime.
+    main: Mutex<PollMain<'f>>,
+    calls: Mutex<Calls>,
+}
+
+#[derive(Default)]
+struct Calls {
+    begun: u64,
+    ended: u64,
+    /// Makes the standby thread leave the runtime.
+    waker: Option<Waker>,
+    is_standby_asleep: bool,
+    is_over: bool,
+}
+
+/// Ends the standby thread, also after a panic.
+struct StandbyGuard<'s>(&'s Mutex<Calls>, Thread);
+
+impl Drop for StandbyGuard<'_> {
+    fn drop(&mut self) {
+        let mut calls = lock(self.0);
+        calls.is_over = true;
+        calls.end();
+        self.1.unpark();
+    }
+}
+
+impl Calls {
+    fn end(&mut self) {
+        self.ended = self.begun;
+        if let Some(waker) = self.waker.take() {
+            waker.wake();
+        }
+    }
+}
+
+/// Polls `main` until it is ready. It may be polled again after that.
+pub(super) fn run(main: PollMain<'_>) -> io::Result<()> {
+    let shared = Shared {
+        runtime: crate::start::runtime()?,
+        main: Mutex::new(main),
+        calls: Mutex::default(),
+    };
+    thread::scope(|scope| {
+        let standby = thread::Builder::new().name("standby".to_owned());
+        // The node runs on this stack too, so it has the usual size of a main thread's.
+        let standby = standby.stack_size(8 << 20);
+        let standby = standby.spawn_scoped(scope, || shared.stand_by())?;
+        let guard = StandbyGuard(&shared.calls, standby.thread().clone());
+        while let Some(call) = shared.run_until_call() {
+            shared.begin_call(&guard.1);
+            call();
+            lock(&shared.calls).end();
+        }
+        Ok(())
+    })
+}
+
+impl Shared<'_> {
+    /// Runs the runtime on the main thread. Returns `None` when the main future has ended.
+    fn run_until_call(&self) -> Option<Call> {
+        let main = self.main.lock();
+        let mut main = main.expect("the main future does not panic on the standby thread");
+        self.runtime.block_on(poll_fn(|context| {
+            NEXT_CALL.set(Some(None));
+            let polled = (*main)(context);
+            match (polled, NEXT_CALL.take().flatten()) {
+                (Poll::Ready(()), _) => Poll::Ready(None),
+                (Poll::Pending, None) => Poll::Pending,
+                (Poll::Pending, call) => Poll::Ready(call),
+            }
+        }))
+    }
+
+    fn begin_call(&self, standby: &Thread) {
+        let mut calls = lock(&self.calls);
+        calls.begun += 1;
+        if std::mem::take(&mut calls.is_standby_asleep) {
+            standby.unpark();
+        }
+    }
+
+    fn stand_by(&self) {
+        let (mut seen, mut idle_looks) = (0, IDLE_LOOKS_MAX);
+        loop {
+            let mut calls = lock(&self.calls);
+            if calls.is_over {
+                return;
+            }
+            let is_same = std::mem::replace(&mut seen, calls.begun) == calls.begun;
+            let is_calling = calls.begun > calls.ended;
+            idle_looks = if is_same && !is_calling {
+                idle_looks + 1
+            } else {
+                0
+            };
+            calls.is_standby_asleep = idle_looks > IDLE_LOOKS_MAX;
+            drop(calls);
+            if idle_looks > IDLE_LOOKS_MAX {
+                thread::park();
+                continue;
+            }
+            if is_same && is_calling {
+                self.take_over();
+            }
+            thread::park_timeout(LOOK_EVERY);
+        }
+    }
+
+    /// Runs the runtime on the standby thread, until the call has ended.
+    fn take_over(&self) {
+        let Ok(mut main) = self.main.try_lock() else {
+            return; // the main thread is back
+        };
+        self.runtime.block_on(poll_fn(|context| {
+            let mut calls = lock(&self.calls);
+            if calls.begun == calls.ended {
+                return Poll::Ready(());
+            }
+            calls.waker = Some(context.waker().clone());
+            drop(calls);
+            (*main)(context)
+        }));
+    }
+}
