@@ -25,6 +25,7 @@ use tenure_core::ids::{Incarnation, NodeId};
 use tenure_core::wal::LogIdentity;
 use tenure_disk::{DiskError, create_private_folder};
 use tenure_host::Published;
+use tenure_rt::run_blocking;
 
 const NAME: &str = "members";
 const UNFINISHED: &str = "members.new";
@@ -155,13 +156,15 @@ pub(crate) fn save(dir: &Path, shared: &Shared) {
 }
 
 /// Stores the configuration, and returns a task that stores each new one until the server stops.
-/// This only passes a page to the kernel, without waiting for the disk. An operator's command on the
-/// same machine may need the file as soon as the server says that it runs.
+/// An operator's command on the same machine may need the file as soon as the server says that it
+/// runs. The task shares the node's thread, so it leaves the writing to another one.
 pub(crate) fn keep(dir: PathBuf, mut published: Published) -> impl Future<Output = ()> {
     save(&dir, published.now().shared());
     async move {
         while published.changed().await {
-            save(&dir, published.now().shared());
+            let (dir, config) = (dir.clone(), published.now());
+            // This fails only after a panic, which is reported.
+            drop(run_blocking(move || save(&dir, config.shared())).await);
         }
     }
 }

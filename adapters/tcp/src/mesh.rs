@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tenure_core::bootstrap::BootstrapMessage;
 use tenure_core::config::Config;
-use tenure_core::ids::{ClusterId, Incarnation, NodeId};
+use tenure_core::ids::{ClusterId, NodeId};
 use tenure_core::replica::message::Message;
 use tenure_core::wire::peer::{self, Body, Header, Hello, HelloRefusal, PeerHandshake};
 use tenure_host::metrics::ConnectionRefusal;
@@ -25,10 +25,13 @@ use tenure_rt::{clock, lock, select, spawn};
 
 mod contacts;
 mod outage;
+mod peers_file;
 mod refusals;
 
 pub use contacts::Contacts;
 use outage::Outage;
+use peers_file::PeersFile;
+pub use peers_file::StorePeers;
 use refusals::HelloRefusalLog;
 
 /// Limits for data that the network has not accepted. More data is dropped, as a network would do.
@@ -54,7 +57,9 @@ pub struct Mesh {
 
 struct MeshState {
     contacts: Mutex<Contacts>,
-    admission: Mutex<Admission>,
+    /// Decides which peers may connect.
+    handshake: Mutex<PeerHandshake>,
+    peers_file: PeersFile,
     links: Mutex<BTreeMap<NodeId, PeerLink>>,
     /// Peers to which a task keeps a connection.
     dialed: Mutex<BTreeSet<NodeId>>,
@@ -62,37 +67,6 @@ struct MeshState {
     dialer: Dialer,
     sender: NodeSender,
     published: Published,
-}
-
-/// Stores which data directory each member has, durably, or fails. After a restart a server needs
-/// this to refuse a member with another data directory, which has forgotten its promises.
-pub type StorePeers = Box<dyn FnMut(&BTreeMap<NodeId, Incarnation>) -> io::Result<()> + Send>;
-
-/// Decides which peers may connect.
-struct Admission {
-    handshake: PeerHandshake,
-    store: StorePeers,
-    /// What was stored last.
-    kept: BTreeMap<NodeId, Incarnation>,
-}
-
-impl Admission {
-    /// Admits a peer after storing its data directory, or returns the reason for a refusal.
-    fn admit(&mut self, hello: &Hello) -> io::Result<Result<(), HelloRefusal>> {
-        let admitted = self.handshake.admit(hello);
-        let known = self.handshake.incarnations();
-        // Write only if this peer's data directory is new. So known peers can connect although the
-        // disk is full.
-        let incarnation = known.get(&hello.node);
-        let is_new = incarnation.is_some() && incarnation != self.kept.get(&hello.node);
-        if admitted.is_ok() && is_new {
-            (self.store)(&known).inspect_err(|error| {
-                tracing::error!(%error, "server {} can't connect yet: its data directory can't be recorded", hello.node);
-            })?;
-            self.kept = known;
-        }
-        Ok(admitted)
-    }
 }
 
 /// An open connection to a peer.
@@ -131,11 +105,8 @@ impl Mesh {
     ) -> Self {
         let shared = Arc::new(MeshState {
             contacts: Mutex::new(contacts),
-            admission: Mutex::new(Admission {
-                kept: handshake.incarnations(),
-                handshake,
-                store,
-            }),
+            peers_file: PeersFile::new(store, handshake.incarnations()),
+            handshake: Mutex::new(handshake),
             links: Mutex::default(),
             dialed: Mutex::default(),
             refusals: Mutex::default(),
@@ -204,13 +175,23 @@ impl Peers for Mesh {
 
 impl MeshState {
     /// The admission rules, with the current configuration.
-    fn admission(&self) -> MutexGuard<'_, Admission> {
-        let mut admission = lock(&self.admission);
-        let config = Config::clone(&self.published.now());
-        admission.handshake.update(config);
-        let level = self.published.stored_level();
-        admission.handshake.require_level(level);
-        admission
+    fn admission(&self) -> MutexGuard<'_, PeerHandshake> {
+        let mut handshake = lock(&self.handshake);
+        handshake.update(Config::clone(&self.published.now()));
+        handshake.require_level(self.published.stored_level());
+        handshake
+    }
+
+    /// Admits a peer after storing its data directory, or returns the reason for a refusal.
+    async fn admit(&self, hello: &Hello) -> io::Result<Result<(), HelloRefusal>> {
+        let admitted = self.admission().admit(hello);
+        if admitted.is_ok() {
+            let known = || lock(&self.handshake).incarnations();
+            self.peers_file.record(hello.node, known).await.inspect_err(|error| {
+                tracing::error!(%error, "server {} can't connect yet: its data directory can't be recorded", hello.node);
+            })?;
+        }
+        Ok(admitted)
     }
 
     /// Opens and closes connections when the configuration changes.
@@ -293,12 +274,9 @@ impl MeshState {
             }
         };
         let known = |error| (Some(hello.node), error);
-        let (admitted, ours) = {
-            let mut admission = self.admission();
-            let admitted = admission.admit(&hello);
-            let admitted = admitted.map_err(|error| known(error.into()))?;
-            (admitted, admission.handshake.hello(hello.node))
-        };
+        let admitted = self.admit(&hello).await;
+        let admitted = admitted.map_err(|error| known(error.into()))?;
+        let ours = self.admission().hello(hello.node);
         let message = match admitted {
             Ok(()) => Body::Hello(ours),
             Err(refusal) => Body::Refused(refusal),
@@ -319,8 +297,8 @@ impl MeshState {
     async fn answer_founder(&self, stream: &mut Stream, message: &BootstrapMessage) -> LinkError {
         let (answer, ours) = {
             let admission = self.admission();
-            let answer = admission.handshake.answer_founder(message);
-            (answer, admission.handshake.header())
+            let answer = admission.answer_founder(message);
+            (answer, admission.header())
         };
         match answer {
             Ok(ours) => {
@@ -383,7 +361,7 @@ impl MeshState {
 
     async fn greet_called(self: &Arc<Self>, peer: NodeId, address: &str) -> Result<Met, LinkError> {
         let mut stream = link::dial(&self.dialer, address).await?;
-        let ours = self.admission().handshake.hello(peer);
+        let ours = self.admission().hello(peer);
         let header = ours.header();
         link::say(&mut stream, &header, &Body::Hello(ours)).await?;
         let mut input = BytesMut::new();
@@ -392,7 +370,7 @@ impl MeshState {
         let First::Hello(hello) = heard? else {
             return Err(LinkError::Order);
         };
-        let mut admitted = self.admission().admit(&hello)?;
+        let mut admitted = self.admit(&hello).await?;
         if admitted.is_ok() && hello.node != peer {
             let (expected, found) = (hello.node, peer);
             admitted = Err(HelloRefusal::NotMe { expected, found });

@@ -502,6 +502,28 @@ fn no_peer_is_let_in_that_is_not_remembered_first() {
     });
 }
 
+#[test]
+fn the_node_runs_while_a_new_peer_is_recorded() {
+    test(async {
+        let (listener_1, address_1) = listen().await;
+        let (listener_2, address_2) = listen().await;
+        let all = config(1, 1, &[address_1, address_2]);
+        let (begins, mut begun) = tenure_rt::sync::mpsc::channel(1);
+        let (end, ends) = std::sync::mpsc::channel();
+        let store = Box::new(move |_: &_| {
+            begins.try_send(()).expect("there is one write");
+            let ended = ends.recv_timeout(Duration::from_secs(20));
+            ended.map_err(io::Error::other)
+        });
+        let one = start_with(&all, listener_1, 101, store);
+        let _two = start(&changed(&all, 2, &[]), listener_2, 102);
+        begun.recv().await;
+        assert_eq!(one.count("2 up"), 0);
+        end.send(()).expect("the write waits");
+        one.wait_for("2 said 5", 1).await;
+    });
+}
+
 /// The removal of another member is not a reason to write.
 #[test]
 fn a_full_disk_keeps_out_no_peer_that_is_known() {
