@@ -16,7 +16,7 @@ use tenure_core::values::{Address, Invitation};
 use tenure_core::wire::peer::HelloRefusal;
 use tenure_rt::signal::StopSignals;
 use tenure_rt::sync::{Notify, watch};
-use tenure_rt::{block_on, clock, lock, select, spawn};
+use tenure_rt::{clock, lock, select, spawn, standby};
 use tenure_server::notify::{Notifier, Reporter};
 use tenure_server::settings::path_in;
 use tenure_server::{
@@ -48,7 +48,7 @@ fn run_logged(serve: &Serve) -> Result<(), Exit> {
         // Each start has its own runtime, which closes everything that the previous start had open.
         let observers = (parent.as_deref(), notifier.reporter());
         let served = one(serve, &settings, banner.take(), observers, patience);
-        if block_on(served)??.is_break() {
+        if standby::block_on(served)??.is_break() {
             return Ok(());
         }
         settings = settings.again();

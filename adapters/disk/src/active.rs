@@ -1,36 +1,39 @@
 //! The segment that groups are stored into.
 
+use crate::disk::lock;
 use crate::mapping::Mapping;
 use rustix::io::{pwritev, retry_on_intr};
 use std::fs::File;
 use std::io::{self, IoSlice};
 use std::os::unix::fs::FileExt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use tenure_core::ids::SegmentNo;
 use tenure_core::wal::writer::WriteGroup;
 
 /// The segment that groups are stored into.
+#[derive(Clone)]
 pub(crate) struct Active {
     number: SegmentNo,
     file: Arc<File>,
-    mapping: Mapping,
+    /// Only the thread that stores a group locks it.
+    mapping: Arc<Mutex<Option<Mapping>>>,
 }
 
 impl Active {
-    /// Maps `file`, each byte of which was written and synced before.
-    pub(crate) fn new(number: SegmentNo, file: File) -> io::Result<Self> {
-        Ok(Self {
+    /// Each byte of `file` was written and synced before. The first store maps it.
+    pub(crate) fn new(number: SegmentNo, file: File) -> Self {
+        Self {
             number,
-            mapping: Mapping::new(&file)?,
             file: Arc::new(file),
-        })
+            mapping: Arc::default(),
+        }
     }
 
     pub(crate) const fn number(&self) -> SegmentNo {
         self.number
     }
 
-    pub(crate) const fn file(&self) -> &Arc<File> {
+    pub(crate) fn file(&self) -> &File {
         &self.file
     }
 
@@ -39,7 +42,12 @@ impl Active {
     ///
     /// A group consists of whole pages, so the kernel need not read any of them from the disk, even
     /// if it has reclaimed them.
-    pub(crate) fn store(&mut self, group: &WriteGroup) -> io::Result<()> {
+    pub(crate) fn store(&self, group: &WriteGroup) -> io::Result<()> {
+        let mut mapping = lock(&self.mapping);
+        let mapping = match &mut *mapping {
+            Some(mapping) => mapping,
+            unmapped @ None => unmapped.insert(Mapping::new(&self.file)?),
+        };
         let (first, others) = group.halves();
         let slices = [IoSlice::new(&[0; 8]), IoSlice::new(others)];
         let written = retry_on_intr(|| pwritev(&self.file, &slices, group.offset))?;
@@ -49,13 +57,14 @@ impl Active {
             self.file.write_all_at(&group.bytes[from..], at)?;
         }
         let offset = usize::try_from(group.offset).map_err(io::Error::other)?;
-        self.mapping.store(offset, first);
+        mapping.store(offset, first);
         Ok(())
     }
 
     /// Redirects writes and syncs to another file, for tests.
     #[cfg(test)]
     pub(crate) fn break_file(&mut self, file: File) {
+        *lock(&self.mapping) = Mapping::new(&self.file).ok();
         self.file = Arc::new(file);
     }
 }

@@ -5,29 +5,24 @@ use crate::counters::Counters;
 use crate::end_file::EndFile;
 use crate::error::DiskError;
 use crate::files::{Files, check_in_place};
+use crate::group::{GroupWrite, Sealed};
 use crate::lock::DirectoryLock;
+use crate::log_read::LogRead;
 use crate::segments::Segments;
 use crate::spare::Spares;
 use crate::superblock::SuperblockFile;
-use std::collections::BTreeMap;
-use std::fs::File;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tenure_core::config::Membership;
-use tenure_core::entry::Entry;
-use tenure_core::ids::{Ballot, RecordNo, SegmentNo, Slot};
+use tenure_core::ids::{Ballot, RecordNo, Slot};
 use tenure_core::machine::level::Level;
 use tenure_core::node::input::Space;
 use tenure_core::replica::record::Record;
-use tenure_core::wal::end::LogEnd;
-use tenure_core::wal::index::ReadPlan;
-use tenure_core::wal::superblock::{Durable, Superblock};
+use tenure_core::wal::superblock::{Durable, Pending, Superblock};
 use tenure_core::wal::writer::{WriteGroup, Writer};
 
-/// How many segments stay open for reading.
-const READERS_MAX: usize = 8;
 /// How often the server checks that the files that it writes to still have their names.
 const CHECK_NAMES_EVERY: Duration = Duration::from_secs(1);
 
@@ -36,28 +31,28 @@ pub struct Disk {
     pub(crate) dir: PathBuf,
     pub(crate) segments: Segments,
     pub(crate) superblock_file: Arc<SuperblockFile>,
-    /// `None` while a promise writes it or a truncation has it, and after a failed write.
-    pub(crate) superblock: Option<Durable>,
     pub(crate) end_file: Arc<EndFile>,
     pub(crate) names_checked_at: Instant,
     pub(crate) writer: Writer,
     pub(crate) active: Active,
     pub(crate) spares: Spares,
-    pub(crate) readers: BTreeMap<SegmentNo, File>,
     pub(crate) shared: Arc<DiskState>,
     pub(crate) files: Files,
     /// Released last.
     pub(crate) _lock: Arc<DirectoryLock>,
 }
 
-/// The state that the appending thread shares with the threads that sync and write snapshots.
+/// The state that the appending thread shares with those that wait for the disk. No lock is held
+/// during a system call.
 #[derive(Debug, Default)]
 pub(crate) struct DiskState {
     counters: Mutex<Counters>,
     /// Whether a write or a sync failed.
     failed: AtomicBool,
-    /// Whether a stored group is not synced yet.
-    in_flight: AtomicBool,
+    /// The sealed group that is not synced yet.
+    unsynced: Mutex<Option<WriteGroup>>,
+    /// `None` while a change has it, and after a failed write.
+    superblock: Mutex<Option<Durable>>,
     /// The slot of the newest durable snapshot. Zero if there is none.
     newest_snapshot: AtomicU64,
     /// When a snapshot was last written to. `None` if none is being written.
@@ -80,6 +75,18 @@ impl DiskState {
         Ok(())
     }
 
+    pub(crate) fn counters(&self) -> MutexGuard<'_, Counters> {
+        lock(&self.counters)
+    }
+
+    pub(crate) fn superblock(&self) -> MutexGuard<'_, Option<Durable>> {
+        lock(&self.superblock)
+    }
+
+    pub(crate) fn set_unsynced(&self, group: Option<WriteGroup>) {
+        *lock(&self.unsynced) = group;
+    }
+
     pub(crate) fn snapshot_is_durable(&self, slot: Slot) {
         self.newest_snapshot.fetch_max(slot.get(), Ordering::SeqCst);
     }
@@ -99,7 +106,7 @@ impl DiskState {
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -110,67 +117,48 @@ pub struct Counting(Arc<DiskState>);
 impl Counting {
     /// The counters since the disk was opened.
     pub fn read(&self) -> Counters {
-        *lock(&self.0.counters)
+        *self.0.counters()
     }
 }
 
-/// A stored group. It is durable when [`Sealed::sync`] returns, which may be called on another
-/// thread. Until then no other group can be sealed.
-#[must_use = "a group is durable only once it is synced"]
-pub struct Sealed {
+/// Changes the superblock, from any thread. One change runs at a time (rule 4).
+#[derive(Debug)]
+pub struct SuperblockWriter {
+    file: Arc<SuperblockFile>,
     shared: Arc<DiskState>,
-    stored: Option<WrittenGroup>,
-}
-
-struct WrittenGroup {
-    file: Arc<File>,
-    path: PathBuf,
-    bytes: u64,
-    through: RecordNo,
-    end: LogEnd,
-    opens_segment: bool,
-    end_file: Arc<EndFile>,
-    files: Files,
-    /// Keeps the directory locked, so that no process opens it while the sync can still fail.
+    /// Keeps the directory locked, so that no process opens it while a sync can still fail.
     _lock: Arc<DirectoryLock>,
 }
 
-impl WrittenGroup {
-    /// Records that the log has reached the end of this group, which is synced.
-    fn record_end(&self, snapshot: Slot) -> Result<(), DiskError> {
-        self.end_file.record(self.end, snapshot)?;
-        if self.opens_segment {
-            self.end_file.sync()?;
-        }
-        Ok(())
-    }
-}
-
-impl Sealed {
-    /// Whether the group is empty, so that there is nothing to sync.
-    pub const fn is_empty(&self) -> bool {
-        self.stored.is_none()
-    }
-
-    /// Waits until the group and everything before it are durable. Returns the number of its last
-    /// record, or `None` for an empty group.
+impl SuperblockWriter {
+    /// Writes a promise, with the new membership if an epoch begins with it. The promise is durable
+    /// when this returns.
     ///
     /// # Errors
     ///
-    /// The group may be lost after a crash. The disk refuses every later call: stop the server.
-    pub fn sync(self) -> Result<Option<RecordNo>, DiskError> {
+    /// The disk failed, or another change has the superblock, which is a mistake of the caller.
+    pub fn promise(&self, ballot: Ballot, membership: Option<Membership>) -> Result<(), DiskError> {
+        self.change(|durable| durable.promise(ballot, membership))?;
+        self.shared.counters().promises += 1;
+        Ok(())
+    }
+
+    /// Writes a level. It is durable when this returns.
+    ///
+    /// # Errors
+    ///
+    /// As for [`SuperblockWriter::promise`].
+    pub fn store_level(&self, level: Level) -> Result<(), DiskError> {
+        self.change(|durable| durable.store_level(level))
+    }
+
+    fn change(&self, change: impl FnOnce(Durable) -> Pending) -> Result<(), DiskError> {
         self.shared.check()?;
-        let Some(stored) = self.stored else {
-            return Ok(None);
-        };
-        let began = Instant::now();
-        let synced = stored.files.sync((&stored.file, &stored.path));
-        self.shared.or_fail(synced)?;
-        lock(&self.shared.counters).synced(stored.bytes, began.elapsed());
-        let recorded = stored.record_end(self.shared.newest_snapshot());
-        self.shared.or_fail(recorded)?;
-        self.shared.in_flight.store(false, Ordering::SeqCst);
-        Ok(Some(stored.through))
+        let before = self.shared.superblock().take();
+        let pending = change(before.ok_or(DiskError::SuperblockAway)?);
+        let after = self.shared.or_fail(self.file.write(pending))?;
+        *self.shared.superblock() = Some(after);
+        Ok(())
     }
 }
 
@@ -183,25 +171,28 @@ impl Disk {
     /// disk failed; or the group is full (`DiskError::Append`): seal it, sync, and try again.
     pub fn append(&mut self, number: RecordNo, record: &Record) -> Result<(), DiskError> {
         self.check()?;
-        let payload = match record {
-            Record::Accepted { entry, .. } | Record::Decided { entry, .. } => entry.bytes().len(),
-            Record::DecidedHint { .. } => 0,
-        };
-        if self.writer.may_need_next_segment(payload) {
+        if self.writer.may_need_next_segment(payload_bytes(record)) {
             self.need_segment()?;
         }
         Ok(self.writer.append(number, record)?)
     }
 
-    /// Closes the open group and stores it. An empty group becomes the trailing seal (rule 12), or
-    /// nothing if there is one already or no room for one.
+    /// Whether [`Disk::append`] with this record, or [`Disk::seal`] for a trailing seal, would wait for
+    /// a segment that is still being made.
+    pub fn waits_for_segment(&mut self, record: Option<&Record>) -> bool {
+        let payload = record.map_or(0, payload_bytes);
+        self.writer.may_need_next_segment(payload) && self.spares.is_next_unfinished()
+    }
+
+    /// Closes the open group, without writing it. An empty group becomes the trailing seal (rule 12),
+    /// or nothing if there is one already or no room for one.
     ///
     /// # Errors
     ///
     /// The previous group is not synced yet, or the disk failed.
     pub fn seal(&mut self) -> Result<Sealed, DiskError> {
         self.shared.check()?;
-        if self.shared.in_flight.load(Ordering::SeqCst) {
+        if lock(&self.shared.unsynced).is_some() {
             return Err(DiskError::NotSynced);
         }
         let group = if self.writer.is_empty() {
@@ -209,58 +200,51 @@ impl Disk {
         } else {
             self.writer.seal()
         };
-        let stored = group.map(|group| self.store(group)).transpose();
-        // The writer has already counted the group, so it can't be stored again.
-        let stored = self.shared.or_fail(stored)?;
+        let write = group.map(|group| self.plan_write(group)).transpose();
         Ok(Sealed {
+            // The writer has already counted the group, so it can't be sealed again.
+            write: self.shared.or_fail(write)?,
             shared: Arc::clone(&self.shared),
-            stored,
         })
     }
 
-    /// Writes a promise to the superblock, with the new membership if an epoch begins with it. The
-    /// promise is durable when this returns.
+    /// A writer of promises and levels, for another thread.
+    pub fn superblock_writer(&self) -> SuperblockWriter {
+        SuperblockWriter {
+            file: Arc::clone(&self.superblock_file),
+            shared: Arc::clone(&self.shared),
+            _lock: Arc::clone(&self._lock),
+        }
+    }
+
+    /// [`SuperblockWriter::promise`], on this thread.
     ///
     /// # Errors
     ///
-    /// The disk failed, or a truncation has the superblock, which is a mistake of the caller.
+    /// As there.
     pub fn promise(
         &mut self,
         ballot: Ballot,
         membership: Option<Membership>,
     ) -> Result<(), DiskError> {
-        self.shared.check()?;
-        let durable = self.superblock.take().ok_or(DiskError::SuperblockAway)?;
-        let pending = durable.promise(ballot, membership);
-        self.superblock = Some(self.shared.or_fail(self.superblock_file.write(pending))?);
-        lock(&self.shared.counters).promises += 1;
-        Ok(())
+        self.superblock_writer().promise(ballot, membership)
     }
 
-    /// Writes a level to the superblock. It is durable when this returns.
+    /// Plans to read entries in a row, from slot `from` to `upto` at most, as many as fit into one
+    /// answer. The result is empty if the log lacks the first one. The log may also have entries for
+    /// slots that are not decided: the caller knows up to where they are.
     ///
     /// # Errors
     ///
-    /// As for [`Disk::promise`].
-    pub fn store_level(&mut self, level: Level) -> Result<(), DiskError> {
+    /// The disk failed.
+    pub fn plan_read(&self, from: Slot, upto: Slot) -> Result<LogRead, DiskError> {
         self.shared.check()?;
-        let durable = self.superblock.take().ok_or(DiskError::SuperblockAway)?;
-        let pending = durable.store_level(level);
-        self.superblock = Some(self.shared.or_fail(self.superblock_file.write(pending))?);
-        Ok(())
-    }
-
-    /// Reads entries in a row, from slot `from` to `upto` at most, as many as fit into one answer.
-    /// The result is empty if the log lacks the first one. The log may also have entries for slots
-    /// that are not decided: the caller knows up to where they are.
-    ///
-    /// # Errors
-    ///
-    /// A segment can't be read, or is damaged.
-    pub fn load(&mut self, from: Slot, upto: Slot) -> Result<Vec<Entry>, DiskError> {
-        self.shared.check()?;
-        let plan = self.writer.index().plan(from, upto);
-        load(&self.dir, &self.segments, &mut self.readers, plan)
+        Ok(LogRead {
+            dir: self.dir.clone(),
+            segments: self.segments.clone(),
+            plan: self.writer.index().plan(from, upto),
+            unsynced: lock(&self.shared.unsynced).clone(),
+        })
     }
 
     /// Whether the disk has room for new work. At `Space::Low` new work must be refused: only the
@@ -292,14 +276,15 @@ impl Disk {
         self.check()
     }
 
-    /// The superblock. `None` while a truncation has it, and after a failed write.
-    pub fn superblock(&self) -> Option<&Superblock> {
-        self.superblock.as_ref().map(Durable::superblock)
+    /// The superblock. `None` while a change has it, and after a failed write.
+    pub fn superblock(&self) -> Option<Superblock> {
+        let durable = self.shared.superblock();
+        durable.as_ref().map(Durable::superblock).cloned()
     }
 
     /// The counters since the disk was opened.
     pub fn counters(&self) -> Counters {
-        *lock(&self.shared.counters)
+        *self.shared.counters()
     }
 
     /// A reader for [`Disk::counters`] that works on any thread.
@@ -337,37 +322,25 @@ impl Disk {
         }
     }
 
-    fn store(&mut self, group: WriteGroup) -> Result<WrittenGroup, DiskError> {
+    fn plan_write(&mut self, group: WriteGroup) -> Result<GroupWrite, DiskError> {
+        let mut previous = None;
         if group.segment != self.active.number() {
-            self.next_segment(group.segment)?;
+            let (number, file) = self.spares.take()?;
+            assert!(number == group.segment, "segments are used in their order");
+            let next = Active::new(number, file);
+            previous = Some(std::mem::replace(&mut self.active, next));
         }
-        let path = self.segments.path(group.segment);
-        let stored = self.active.store(&group);
-        stored.map_err(DiskError::io("written", &path))?;
-        self.shared.in_flight.store(true, Ordering::SeqCst);
-        let bytes = u64::try_from(group.bytes.len()).unwrap_or(u64::MAX);
-        self.files.stored(&path, group.offset, group.bytes);
-        Ok(WrittenGroup {
-            file: Arc::clone(self.active.file()),
-            path,
-            bytes,
-            through: group.through,
+        self.shared.set_unsynced(Some(group.clone()));
+        Ok(GroupWrite {
+            path: self.segments.path(group.segment),
+            group,
+            segment: self.active.clone(),
+            previous,
             end: self.writer.end(),
-            opens_segment: group.offset == 0,
             end_file: Arc::clone(&self.end_file),
             files: self.files.clone(),
             _lock: Arc::clone(&self._lock),
         })
-    }
-
-    /// Makes the next segment the active one.
-    fn next_segment(&mut self, wanted: SegmentNo) -> Result<(), DiskError> {
-        let (number, file) = self.spares.take()?;
-        assert!(number == wanted, "segments are used in their order");
-        let path = self.segments.path(number);
-        check_in_place((&file, &path))?;
-        self.active = Active::new(number, file).map_err(DiskError::io("mapped", &path))?;
-        Ok(())
     }
 }
 
@@ -378,35 +351,11 @@ impl Drop for Disk {
     }
 }
 
-/// Reads the entries of `plan` from the log in `dir`.
-pub(crate) fn load(
-    dir: &Path,
-    segments: &Segments,
-    readers: &mut BTreeMap<SegmentNo, File>,
-    mut plan: ReadPlan,
-) -> Result<Vec<Entry>, DiskError> {
-    while let Some(piece) = plan.next_piece() {
-        let file = reader(readers, segments, piece.segment)?;
-        let bytes = segments.read(piece.segment, file, piece.offset, piece.len)?;
-        plan.take(&piece, &bytes).map_err(DiskError::damaged(dir))?;
+fn payload_bytes(record: &Record) -> usize {
+    match record {
+        Record::Accepted { entry, .. } | Record::Decided { entry, .. } => entry.bytes().len(),
+        Record::DecidedHint { .. } => 0,
     }
-    Ok(plan.finish())
-}
-
-/// The open file of segment `number`, to read from.
-fn reader<'r>(
-    readers: &'r mut BTreeMap<SegmentNo, File>,
-    segments: &Segments,
-    number: SegmentNo,
-) -> Result<&'r File, DiskError> {
-    if !readers.contains_key(&number) {
-        let file = segments.open(number)?;
-        if readers.len() >= READERS_MAX {
-            readers.pop_first();
-        }
-        readers.insert(number, file);
-    }
-    Ok(&readers[&number])
 }
 
 #[cfg(test)]

@@ -17,6 +17,9 @@
 //! Files are never truncated, and never grow while they are mapped. Recovery reads with `pread`, so
 //! an unreadable sector is an error too.
 //!
+//! Calls that wait for the disk belong to values that another thread can run: [`Sealed`],
+//! [`SuperblockWriter`], [`LogRead`] and [`Truncation`].
+//!
 //! [`SnapshotFiles`] writes and reads snapshots on another thread, and removes the part of the log that
 //! they replace. [`Opening`] opens all of it at a start.
 //!
@@ -29,8 +32,10 @@ mod disk;
 mod end_file;
 mod error;
 mod files;
+mod group;
 mod keeper;
 mod lock;
+mod log_read;
 mod mapping;
 mod opening;
 mod segments;
@@ -40,11 +45,13 @@ mod trace;
 mod truncation;
 
 pub use counters::{Counters, DiskUsage};
-pub use disk::{Counting, Disk, Sealed};
+pub use disk::{Counting, Disk, SuperblockWriter};
 pub use error::DiskError;
 pub use files::{FILE_MODE, create_private_folder};
+pub use group::Sealed;
 pub use keeper::{Kept, SnapshotFiles};
 pub use lock::DirectoryLock;
+pub use log_read::LogRead;
 pub use opening::{DiskOptions, Opening, Owner, StoredLog};
 pub use tenure_core::node::input::Space;
 pub use trace::FileEvent;

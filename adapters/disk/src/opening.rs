@@ -12,7 +12,6 @@ use crate::spare::{AHEAD, Spares};
 use crate::superblock::SuperblockFile;
 use crate::trace::FileEvent;
 use bytes::Bytes;
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
@@ -329,20 +328,18 @@ impl Opening {
         let (recovered, writer) = log.tail.done();
         let number = writer.segment();
         let active = Active::new(number, self.segments.open(number)?);
-        let active = active.map_err(DiskError::io("mapped", &self.segments.path(number)))?;
         let (segments, sizes) = (self.segments.clone(), self.options.sizes);
         let spares = Spares::new(segments, sizes, number.next(), found, self.shared.clone());
+        *self.shared.superblock() = Some(self.superblock);
         let mut disk = Disk {
             dir: self.dir,
             segments: self.segments,
             superblock_file: Arc::new(self.file),
-            superblock: Some(self.superblock),
             end_file: Arc::new(end_file),
             names_checked_at: Instant::now(),
             writer,
             active,
             spares,
-            readers: BTreeMap::new(),
             shared: self.shared,
             files,
             _lock: self.lock,

@@ -101,10 +101,15 @@ impl Spares {
         self.ready.len() < AHEAD - 1 && self.failed.is_some()
     }
 
+    /// Whether [`Spares::need`] would wait.
+    pub(crate) fn is_next_unfinished(&mut self) -> bool {
+        self.poll();
+        self.ready.is_empty() && self.failed.is_none()
+    }
+
     /// Waits for the next segment, unless the last attempt to make one failed.
     pub(crate) fn need(&mut self) -> Result<(), DiskError> {
-        self.poll();
-        if self.ready.is_empty() && self.failed.is_none() {
+        if self.is_next_unfinished() {
             self.wait();
         }
         if !self.ready.is_empty() {

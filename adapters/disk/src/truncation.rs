@@ -37,7 +37,7 @@ impl Truncation {
 impl Disk {
     /// Prepares to remove the segments without entries above slot `upto`, and to record `snapshot`
     /// in the superblock. From then on those segments are not read any more. Returns `None` if
-    /// nothing would change, or while another truncation is under way.
+    /// nothing would change, or while another change of the superblock is under way.
     ///
     /// Pass the result to [`crate::SnapshotFiles::truncate`], and then to [`Disk::end_truncate`]. Until
     /// then the superblock can't change.
@@ -66,11 +66,10 @@ impl Disk {
                 && snapshot.slot >= now.snapshot
                 && (first, snapshot.slot) != (now.first_segment, now.snapshot)
         };
-        let Some(superblock) = self.superblock.take_if(removes) else {
+        let Some(superblock) = self.shared.superblock().take_if(removes) else {
             return Ok(None);
         };
         self.writer.forget_before(first);
-        self.readers = self.readers.split_off(&first);
         Ok(Some(Truncation {
             file: Arc::clone(&self.superblock_file),
             superblock: Some(superblock),
@@ -82,6 +81,6 @@ impl Disk {
 
     /// Takes the superblock back.
     pub fn end_truncate(&mut self, truncation: Truncation) {
-        self.superblock = truncation.superblock;
+        *self.shared.superblock() = truncation.superblock;
     }
 }

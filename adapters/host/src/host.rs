@@ -1,6 +1,7 @@
 //! The loop that runs the node.
 
 use crate::callers::Connections;
+use crate::disk_thread::{DiskThread, Place};
 use crate::log::Log;
 use crate::metrics::{Metrics, OfNode, as_gauge};
 use crate::node_sender::{Age, FromCaller, FromPeer, Inbox, LogInstant};
@@ -12,6 +13,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::time::Duration;
 use tenure_core::config::Membership;
+use tenure_core::entry::Entry;
 use tenure_core::ids::{Ballot, ClusterId, NodeId, RecordNo, Slot, SnapshotId};
 use tenure_core::machine::level::Level;
 use tenure_core::node::input::{Input, Space};
@@ -21,10 +23,11 @@ use tenure_core::replica::record::Record;
 use tenure_core::time::HostTime;
 use tenure_rt::clock::Alarm;
 use tenure_rt::sync::{mpsc, oneshot, watch};
-use tenure_rt::{clock, select, yield_now};
+use tenure_rt::{clock, select, standby, yield_now};
 
 use api_keys::ApiKeys;
 use audit::Audit;
+use writing::SuperblockChange;
 
 mod api_keys;
 mod audit;
@@ -129,7 +132,11 @@ pub struct Host<N, L: Log, P> {
     peers: P,
     inbox: Inbox,
     callers: Connections,
-    syncer: Syncer<L::Group>,
+    syncer: Syncer,
+    superblock: DiskThread<SuperblockChange>,
+    /// Its result is the first slot, and the entries from there on.
+    loader: DiskThread<(Slot, Vec<Entry>)>,
+    place_of_jobs: Place,
     metrics: OfNode,
     audit: Audit,
     api_keys: ApiKeys,
@@ -143,11 +150,13 @@ pub struct Host<N, L: Log, P> {
     to_append: VecDeque<(RecordNo, Record)>,
     /// Whether the disk has no room for the first of these records.
     waits_for_room: bool,
+    /// When to try that record again, if its segment is still being made.
+    append_again_at: Option<HostTime>,
     /// The last record of the open group.
     appended: Option<RecordNo>,
     /// When the last group gets its trailing seal (rule 12).
     trailing_seal_at: Option<HostTime>,
-    /// The last promise that the node requested while a truncation has the superblock.
+    /// The last promise that the node requested while another change has the superblock.
     promise: Option<(Ballot, Option<Membership>)>,
     /// The level that the node asked to store, likewise.
     level_to_store: Option<Level>,
@@ -189,6 +198,9 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
             inbox,
             callers: Connections::new(metrics.requests),
             syncer: Syncer::new(options.sync, metrics.syncs),
+            superblock: DiskThread::new("superblock"),
+            loader: DiskThread::new("log-read"),
+            place_of_jobs: options.sync.place_of_jobs(),
             metrics: metrics.node,
             audit: Audit::default(),
             api_keys: ApiKeys::default(),
@@ -197,6 +209,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
             outputs: Vec::new(),
             to_append: VecDeque::new(),
             waits_for_room: false,
+            append_again_at: None,
             appended: None,
             trailing_seal_at: None,
             promise: None,
@@ -248,7 +261,15 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
         // The node may have outputs from its start.
         self.inputs.push(Input::Tick);
         while !self.stopping {
+            let began = clock::now();
             self.round()?;
+            // The sync of a fast disk is part of the round.
+            while standby::has_call() {
+                standby::make_call().await;
+                self.take_synced()?;
+                self.round()?;
+            }
+            self.metrics.longest_round.observe(began, clock::now());
             if self.may_go() {
                 clock::sleep(FLUSH_PAUSE).await;
                 break;
@@ -267,13 +288,9 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
     }
 
     /// Passes the gathered inputs to the node and handles its outputs, until there are no further
-    /// inputs, or entries of the log were loaded. After a restart the node may load the whole log,
-    /// piece by piece. Between two pieces it must get the messages of its peers, which may need its
-    /// vote.
+    /// inputs.
     fn round(&mut self) -> Result<(), HostError> {
-        let is_piece = |input: &Input| matches!(input, Input::Loaded { .. });
-        let mut may_go_on = true;
-        while may_go_on && !self.inputs.is_empty() {
+        while !self.inputs.is_empty() {
             // After the last of these inputs was received (rule 23), and anew for each group of
             // them.
             let now = clock::now();
@@ -282,7 +299,6 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
             }
             self.node.step(now, Input::Flush, &mut self.outputs);
             self.do_outputs()?;
-            may_go_on = !self.inputs.iter().any(is_piece);
         }
         let now = clock::now();
         self.audit.tell_rest(now);
@@ -304,7 +320,6 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
 
     fn do_outputs(&mut self) -> Result<(), HostError> {
         let mut outputs = std::mem::take(&mut self.outputs);
-        let mut loads = Vec::new();
         let now = clock::now();
         for output in outputs.drain(..) {
             match output {
@@ -313,7 +328,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
                 Output::Append { number, record } => self.to_append.push_back((number, record)),
                 Output::Promise { ballot, membership } => self.promise = Some((ballot, membership)),
                 Output::StoreLevel { level } => self.level_to_store = Some(level),
-                Output::Load { from, upto } => loads.push((from, upto)),
+                Output::Load { from, upto } => self.begin_load(from, upto)?,
                 Output::SnapshotChunk {
                     slot,
                     index,
@@ -340,10 +355,6 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
         self.peers.flush();
         self.callers.flush();
         self.change_superblock()?;
-        for (first, upto) in loads {
-            let entries = self.log.load(first, upto).map_err(disk("read"))?;
-            self.inputs.push(Input::Loaded { first, entries });
-        }
         self.sync_appended()
     }
 
@@ -377,6 +388,8 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
     /// Takes everything that is ready, without waiting.
     fn take_ready(&mut self) -> Result<(), HostError> {
         self.take_synced()?;
+        self.take_superblock()?;
+        self.take_loaded()?;
         self.take_snapshots()?;
         self.take_space()?;
         self.take_told();
@@ -465,21 +478,24 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
         if self.node.wake_at().is_some_and(|when| when <= now) {
             self.inputs.push(Input::Tick);
         }
-        if self.trailing_seal_at.is_some_and(|when| when <= now) && self.syncer.is_idle() {
-            self.trailing_seal_at = None;
-            self.sync_group(None)?;
-        }
-        Ok(())
+        self.write_due(now)
     }
 
     /// Waits for a peer, a caller, the disk or the next deadline, and keeps what arrived.
     async fn wait(&mut self) {
         let trailing = self.trailing_seal_at.filter(|_| self.syncer.is_idle());
-        let wakes = [self.node.wake_at(), trailing, self.leaving];
+        let wakes = [
+            self.node.wake_at(),
+            trailing,
+            self.append_again_at,
+            self.leaving,
+        ];
         let wake_at = wakes.into_iter().flatten().min();
         let wake_at = wake_at.unwrap_or(HostTime::MAX);
         select! { biased;
             () = self.syncer.ended() => {}
+            () = self.superblock.ended() => {}
+            () = self.loader.ended() => {}
             event = self.snapshots.ended() => self.event = Some(event),
             told = self.inbox.peers.recv() => match told {
                 Some(told) => self.from_peers.push(told),
@@ -492,10 +508,11 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
     }
 
     /// Whether the host can stop without waiting any longer. After a halt the same process may open
-    /// the disk again. So the last sync must have ended, since its failure would be missed
+    /// the disk again. So the last syncs must have ended, since a failure would be missed
     /// otherwise.
     fn may_go(&self) -> bool {
-        let halted = self.failed.is_some() && self.syncer.is_idle();
+        let is_disk_idle = self.syncer.is_idle() && self.superblock.is_idle();
+        let halted = self.failed.is_some() && is_disk_idle;
         let leads = self.status.borrow().leading.is_some();
         let is_done = (!leads || self.stays) && !self.callers.are_owed();
         let leaves = |until| is_done || clock::now() >= until;

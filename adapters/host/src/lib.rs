@@ -11,11 +11,13 @@
 //!                                         ├──> Peers    one write to each peer a round
 //!                                         ├──> Replies  one write to each connection a round
 //!                                         ├──> Log      append, seal, sync ──> Durable ──> Node::step
+//!                                         ├──> DiskJob  promises, levels and loads, on other threads
 //!                                         └──> Keeper   snapshots, truncation, on their own thread
 //! ```
 
 mod arrival;
 mod callers;
+mod disk_thread;
 pub mod host;
 pub mod log;
 pub mod metrics;
@@ -29,7 +31,7 @@ mod syncer;
 
 pub use arrival::ArrivalClock;
 pub use host::{Host, HostError, HostOptions, Status, Steps};
-pub use log::{Appended, Group, Keeper, Kept, Log};
+pub use log::{Appended, DiskJob, Group, Keeper, Kept, Log};
 pub use metrics::Metrics;
 pub use node_sender::{Age, Conn, Full, LogInstant, NodeSender, Replies, Stopped};
 pub use peers::Peers;

@@ -12,7 +12,12 @@ use tenure_core::node::input::Space;
 use tenure_core::node::output::Received;
 use tenure_core::replica::record::Record;
 
+/// Work that waits for the disk. The host runs it on another thread.
+pub type DiskJob<T> = Box<dyn FnOnce() -> io::Result<T> + Send>;
+
 /// A write-ahead log with its superblock.
+///
+/// The node's thread makes these calls, so none but [`Log::close`] may wait for the disk.
 ///
 /// Any error stops the server: after a failure only a restart shows what the disk holds. A sync is
 /// never retried, since the kernel may have dropped the pages that it could not write.
@@ -31,6 +36,13 @@ pub trait Log: Send + 'static {
     ///
     /// The disk failed.
     fn append(&mut self, number: RecordNo, record: &Record) -> io::Result<Appended>;
+
+    /// Whether the segment for `record`, or for a trailing seal, is still being made. The host then
+    /// does not append or seal, and asks again later.
+    fn waits_for_segment(&mut self, record: Option<&Record>) -> bool {
+        let _ = record;
+        false
+    }
 
     /// Whether there is room for new work. If not, new work is refused, and the remaining room is
     /// for work that has begun. The host asks in every round.
@@ -76,23 +88,16 @@ pub trait Log: Send + 'static {
     /// The disk is full, or failed.
     fn seal(&mut self) -> io::Result<Self::Group>;
 
-    /// Writes a promise to the superblock, with the new membership if an epoch begins with it. The
-    /// promise is durable when this returns.
-    ///
-    /// # Errors
-    ///
-    /// The disk failed.
-    fn promise(&mut self, ballot: Ballot, membership: Option<Membership>) -> io::Result<()>;
+    /// A job that writes a promise to the superblock, with the new membership if an epoch begins with
+    /// it. The promise is durable when the job ends. No other change of the superblock begins
+    /// until then.
+    fn promise(&mut self, ballot: Ballot, membership: Option<Membership>) -> DiskJob<()>;
 
-    /// Writes a level to the superblock. It is durable when this returns. A log that is always made
-    /// at the latest level never gets this call.
-    ///
-    /// # Errors
-    ///
-    /// The disk failed.
-    fn store_level(&mut self, level: Level) -> io::Result<()> {
+    /// Like [`Log::promise`], for a level. A log that is always made at the latest level never gets
+    /// this call.
+    fn store_level(&mut self, level: Level) -> DiskJob<()> {
         let _ = level;
-        Err(io::ErrorKind::Unsupported.into())
+        Box::new(|| Err(io::ErrorKind::Unsupported.into()))
     }
 
     /// Waits for files that are being prepared. The host calls this before the same process opens
@@ -105,13 +110,9 @@ pub trait Log: Send + 'static {
         Ok(())
     }
 
-    /// Reads entries in a row, from slot `from` to `upto` at most, as many as fit into one answer.
-    /// Empty if the log lacks the first one.
-    ///
-    /// # Errors
-    ///
-    /// The disk failed, or this part of the log is damaged.
-    fn load(&mut self, from: Slot, upto: Slot) -> io::Result<Vec<Entry>>;
+    /// A job that reads entries in a row, from slot `from` to `upto` at most, as many as fit into one
+    /// answer: none if the log lacks the first one. No truncation begins until the job has ended.
+    fn load(&mut self, from: Slot, upto: Slot) -> DiskJob<Vec<Entry>>;
 }
 
 /// Keeps snapshots, and removes the part of the log that they replace. Its calls may take long.
@@ -197,7 +198,7 @@ pub enum Appended {
 
 /// A closed group of records. It may be synced on another thread while the next one is written.
 pub trait Group: Send + 'static {
-    /// Waits until the group and everything before it are durable.
+    /// Writes the group, and waits until it is durable.
     ///
     /// # Errors
     ///

@@ -25,12 +25,14 @@ use tenure_core::wire::codes::{self, Code};
 
 mod contention;
 mod refused;
+mod rounds;
 mod sampled;
 mod syncs;
 mod work_queues;
 mod zones;
 
 pub use refused::{ConnectionRefusal, RefusedConnections};
+use rounds::LongestRound;
 use sampled::Sampled;
 pub(crate) use syncs::Syncs;
 use zones::Zones;
@@ -87,6 +89,7 @@ impl Default for Metrics {
 #[derive(Debug)]
 pub(crate) struct OfNode {
     pub(crate) records: IntCounter,
+    pub(crate) longest_round: LongestRound,
     leads: IntGauge,
     knows_leader: IntGauge,
     gives_locks: IntGauge,
@@ -128,6 +131,7 @@ impl OfNode {
         let faults = counters(registry, "tenure_faults_total", help, "kind");
         Self {
             records: counter("tenure_log_records_total", "Records written to the log."),
+            longest_round: LongestRound::new(registry),
             leads: gauge("tenure_is_leader", "Whether this server leads."),
             knows_leader: gauge(
                 "tenure_has_leader",

@@ -3,19 +3,16 @@
 //! Passing a group to another thread costs more than a sync of a fast disk: 32 µs instead of 25,
 //! and 14.5 µs of CPU time instead of 8.5. So the loop syncs by itself while the disk is fast, and
 //! uses a thread while it is slow. The records that arrive meanwhile become the next group, so a
-//! slower disk gets larger groups.
+//! slower disk gets larger groups. If a fast disk hangs, a [standby thread](tenure_rt::standby) runs
+//! the loop.
 
+use crate::disk_thread::{DiskThread, Place};
 use crate::log::Group;
 use crate::metrics::Syncs;
-use std::future::poll_fn;
 use std::io;
-use std::pin::Pin;
-use std::sync::mpsc;
-use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 use tenure_core::ids::RecordNo;
 use tenure_rt::clock;
-use tenure_rt::sync::oneshot;
 
 /// The thread on which groups are synced.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -23,7 +20,7 @@ pub enum SyncMode {
     /// The node's thread while the disk is fast, and a separate one while it is slow.
     #[default]
     Adaptive,
-    /// Always the node's thread. The simulator has no others.
+    /// Always the node's thread, also for promises and loads. The simulator has no others.
     Inline,
     /// Always a separate thread.
     Thread,
@@ -35,131 +32,98 @@ const SLOW: Duration = Duration::from_micros(200);
 const FAST: Duration = Duration::from_micros(140);
 /// How many syncs are considered.
 const RECENT: usize = 128;
+/// A single sync of this length makes the disk slow at once, since the loop has waited for it.
+const STALL: Duration = Duration::from_millis(10);
 
-type SyncResult = io::Result<Duration>;
-type Syncing = Pin<Box<dyn Future<Output = SyncResult> + Send>>;
-type SyncJob<G> = (G, oneshot::Sender<SyncResult>);
+impl SyncMode {
+    /// Where the jobs run that are no syncs of the log.
+    pub(crate) const fn place_of_jobs(self) -> Place {
+        match self {
+            Self::Inline => Place::Inline,
+            Self::Adaptive | Self::Thread => Place::Thread,
+        }
+    }
+}
 
 /// Syncs one group at a time.
-pub(crate) struct Syncer<G> {
+pub(crate) struct Syncer {
     mode: SyncMode,
     recent: SlowSyncDetector,
     /// The metrics for the duration of syncs.
     measured: Syncs,
-    thread: Option<mpsc::SyncSender<SyncJob<G>>>,
-    /// The sync that is under way, with the last record of its group.
-    in_flight: Option<(Syncing, Option<RecordNo>)>,
-    /// The result of the last sync, until it is taken.
-    done: Option<io::Result<Option<RecordNo>>>,
+    /// Its result is the duration of the sync.
+    thread: DiskThread<Duration>,
+    /// The last record of the group that is being synced.
+    through: Option<RecordNo>,
 }
 
-impl<G: Group> Syncer<G> {
+impl Syncer {
     pub(crate) fn new(mode: SyncMode, measured: Syncs) -> Self {
         Self {
             mode,
             recent: SlowSyncDetector::default(),
             measured,
-            thread: None,
-            in_flight: None,
-            done: None,
+            thread: DiskThread::new("log-sync"),
+            through: None,
         }
     }
 
     pub(crate) const fn is_idle(&self) -> bool {
-        self.in_flight.is_none() && self.done.is_none()
+        self.thread.is_idle()
     }
 
     /// Begins to sync `group`, whose last record is `through`. Returns that record if it is durable
     /// at once. Otherwise [`Syncer::take_done`] has the result later.
     pub(crate) fn begin(
         &mut self,
-        group: G,
+        group: impl Group,
         through: Option<RecordNo>,
     ) -> io::Result<Option<RecordNo>> {
         assert!(self.is_idle(), "one group is synced at a time");
-        let syncing: Syncing = match (group.pace(), self.mode, self.recent.is_slow) {
-            (Some(pace), ..) => Box::pin(async move {
+        self.through = through;
+        match (group.pace(), self.mode, self.recent.is_slow) {
+            (Some(pace), ..) => self.thread.expect(async move {
                 clock::sleep(pace).await;
                 timed(group)
             }),
-            (None, SyncMode::Inline, _) | (None, SyncMode::Adaptive, false) => {
+            (None, SyncMode::Inline, _) => {
                 self.note(timed(group)?);
                 return Ok(through);
             }
-            (None, SyncMode::Thread, _) | (None, SyncMode::Adaptive, true) => {
-                self.hand_over(group)?
+            (None, SyncMode::Adaptive, false) => {
+                self.thread.begin(Place::Covered, || timed(group))?;
             }
-        };
-        self.in_flight = Some((syncing, through));
+            (None, SyncMode::Thread, _) | (None, SyncMode::Adaptive, true) => {
+                self.thread.begin(Place::Thread, || timed(group))?;
+            }
+        }
         Ok(None)
     }
 
     /// Waits until [`Syncer::take_done`] has a result. Never returns if no sync is under way.
     pub(crate) async fn ended(&mut self) {
-        poll_fn(|context| self.poll(context)).await;
+        self.thread.ended().await;
     }
 
     /// The result of a finished sync: the last record of its group.
     pub(crate) fn take_done(&mut self) -> Option<io::Result<Option<RecordNo>>> {
-        let mut context = Context::from_waker(Waker::noop());
-        match self.poll(&mut context) {
-            Poll::Ready(()) => self.done.take(),
-            Poll::Pending => None,
-        }
-    }
-
-    fn poll(&mut self, context: &mut Context<'_>) -> Poll<()> {
-        if self.done.is_some() {
-            return Poll::Ready(());
-        }
-        let Some((syncing, through)) = &mut self.in_flight else {
-            return Poll::Pending;
-        };
-        let (outcome, through) = (ready!(syncing.as_mut().poll(context)), *through);
-        self.in_flight = None;
-        self.done = Some(outcome.map(|took| {
+        let done = self.thread.take_done()?;
+        Some(done.map(|took| {
             self.note(took);
-            through
-        }));
-        Poll::Ready(())
+            self.through
+        }))
     }
 
     fn note(&mut self, took: Duration) {
         self.recent.note(took);
         self.measured.observe(took);
     }
-
-    fn hand_over(&mut self, group: G) -> io::Result<Syncing> {
-        let thread = match &self.thread {
-            Some(thread) => thread,
-            None => self.thread.insert(start_thread()?),
-        };
-        let (tell, told) = oneshot::channel();
-        let gone = || io::Error::other("the thread that syncs the log has ended");
-        thread.send((group, tell)).map_err(|_| gone())?;
-        Ok(Box::pin(async move {
-            told.await.unwrap_or_else(|_| Err(gone()))
-        }))
-    }
 }
 
-fn timed<G: Group>(group: G) -> SyncResult {
+fn timed(group: impl Group) -> io::Result<Duration> {
     let begin = clock::now();
     group.sync()?;
     Ok(clock::now().since(begin))
-}
-
-fn start_thread<G: Group>() -> io::Result<mpsc::SyncSender<SyncJob<G>>> {
-    let (hand, jobs) = mpsc::sync_channel::<SyncJob<G>>(1);
-    std::thread::Builder::new()
-        .name("log-sync".to_owned())
-        .spawn(move || {
-            for (group, tell) in jobs {
-                // The receiver is gone when the server stops.
-                drop(tell.send(timed(group)));
-            }
-        })?;
-    Ok(hand)
 }
 
 /// The durations of the last syncs.
@@ -183,6 +147,7 @@ impl SlowSyncDetector {
         if due {
             self.judge();
         }
+        self.is_slow |= duration >= STALL;
     }
 
     /// Uses the 99th percentile: two of 128 syncs may be slow, which is normal on a busy machine.
@@ -220,6 +185,16 @@ mod tests {
             recent.note(Duration::from_micros(100));
         }
         assert!(!recent.is_slow);
+    }
+
+    #[test]
+    fn one_sync_that_stalls_makes_the_disk_slow_at_once() {
+        let mut recent = SlowSyncDetector::default();
+        for _ in 0..RECENT {
+            recent.note(Duration::from_micros(30));
+        }
+        recent.note(Duration::from_millis(50));
+        assert!(recent.is_slow);
     }
 
     #[test]

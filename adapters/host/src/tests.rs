@@ -3,10 +3,11 @@
 mod ending;
 mod keeping;
 mod leaving;
+mod waiting;
 
 use crate::{
-    Appended, Conn, Group, Host, HostError, HostOptions, Log, Metrics, NodeSender, Peers, Replies,
-    Steps, SyncMode,
+    Appended, Conn, DiskJob, Group, Host, HostError, HostOptions, Log, Metrics, NodeSender, Peers,
+    Replies, Steps, SyncMode,
 };
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -204,9 +205,9 @@ impl Log for Disk {
         })
     }
 
-    fn promise(&mut self, _: Ballot, _: Option<Membership>) -> io::Result<()> {
+    fn promise(&mut self, _: Ballot, _: Option<Membership>) -> DiskJob<()> {
         self.events.add("promise");
-        Ok(())
+        Box::new(|| Ok(()))
     }
 
     fn close(&mut self) -> io::Result<()> {
@@ -216,8 +217,8 @@ impl Log for Disk {
         is_broken.then(broken).map_or(Ok(()), Err)
     }
 
-    fn load(&mut self, _: Slot, _: Slot) -> io::Result<Vec<Entry>> {
-        Ok(Vec::new())
+    fn load(&mut self, _: Slot, _: Slot) -> DiskJob<Vec<Entry>> {
+        Box::new(|| Ok(Vec::new()))
     }
 }
 
@@ -533,19 +534,6 @@ fn the_last_group_gets_a_trailing_seal() {
         // There is no third seal: an empty group needs none.
         clock::sleep(Duration::from_millis(30)).await;
         assert_eq!(rig.events.count("seal"), 2);
-    });
-}
-
-#[test]
-fn a_promise_is_durable_before_the_node_hears_so() {
-    test(async {
-        let rig = start(SyncMode::Inline, false);
-        let told = rig.sender.link(NodeId::new(2), true).await;
-        told.expect("the host runs");
-        rig.events.wait_for("promised", 1).await;
-        let events = rig.events.all();
-        let place = |what: &str| events.iter().position(|event| event == what);
-        assert!(place("promise").is_some() && place("promise") < place("promised"));
     });
 }
 

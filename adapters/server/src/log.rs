@@ -13,7 +13,7 @@ use tenure_core::node::output::Received;
 use tenure_core::replica::record::Record;
 use tenure_core::wal::writer::AppendError;
 use tenure_disk::{Disk, DiskError, Sealed, SnapshotFiles, Truncation};
-use tenure_host::{Appended, Group, Keeper, Kept, Log};
+use tenure_host::{Appended, DiskJob, Group, Keeper, Kept, Log};
 
 /// The log in a data directory. It also has the snapshots until the host takes those.
 pub(crate) struct FileLog {
@@ -35,7 +35,7 @@ struct FileKeeper {
     restoring: Option<Restore>,
 }
 
-/// A group of records that was written.
+/// A sealed group of records.
 pub(crate) struct FileGroup(Sealed);
 
 impl Log for FileLog {
@@ -49,6 +49,10 @@ impl Log for FileLog {
             Err(DiskError::Full { .. }) => Ok(Appended::NoRoom),
             Err(error) => Err(error.into()),
         }
+    }
+
+    fn waits_for_segment(&mut self, record: Option<&Record>) -> bool {
+        self.disk.waits_for_segment(record)
     }
 
     fn space(&mut self) -> io::Result<Space> {
@@ -77,20 +81,23 @@ impl Log for FileLog {
         Ok(FileGroup(self.disk.seal()?))
     }
 
-    fn promise(&mut self, ballot: Ballot, membership: Option<Membership>) -> io::Result<()> {
-        Ok(self.disk.promise(ballot, membership)?)
+    fn promise(&mut self, ballot: Ballot, membership: Option<Membership>) -> DiskJob<()> {
+        let writer = self.disk.superblock_writer();
+        Box::new(move || Ok(writer.promise(ballot, membership)?))
     }
 
-    fn store_level(&mut self, level: Level) -> io::Result<()> {
-        Ok(self.disk.store_level(level)?)
+    fn store_level(&mut self, level: Level) -> DiskJob<()> {
+        let writer = self.disk.superblock_writer();
+        Box::new(move || Ok(writer.store_level(level)?))
     }
 
     fn close(&mut self) -> io::Result<()> {
         Ok(self.disk.close()?)
     }
 
-    fn load(&mut self, from: Slot, upto: Slot) -> io::Result<Vec<Entry>> {
-        Ok(self.disk.load(from, upto)?)
+    fn load(&mut self, from: Slot, upto: Slot) -> DiskJob<Vec<Entry>> {
+        let read = self.disk.plan_read(from, upto);
+        Box::new(move || Ok(read?.run()?))
     }
 }
 

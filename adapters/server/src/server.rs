@@ -51,7 +51,7 @@ const CLIENTS_MAX: usize = 32 << 10;
 
 /// A future that is compiled in this crate. An `async fn` is compiled in its caller's, and the
 /// command line has fewer optimizations.
-type Compiled<'f, T> = Pin<Box<dyn Future<Output = T> + 'f>>;
+type Compiled<'f, T> = Pin<Box<dyn Future<Output = T> + Send + 'f>>;
 
 /// A server that listens at its addresses, and is ready to run.
 pub struct Server {
@@ -483,7 +483,7 @@ fn contacts(settings: &Settings, newest: Option<&Shared>) -> Contacts {
 /// file, which may have been edited since (rule 36).
 fn begun(disk: &Disk, settings: &Settings) -> Result<Shared, StartError> {
     let superblock = disk.superblock();
-    let bytes = superblock.map_or(&[][..], |block| &block.config);
+    let bytes = superblock.as_ref().map_or(&[][..], |block| &block.config);
     let invalid = |error| StartError::Config(settings.data.clone(), error);
     let genesis = Shared::parse(bytes).map_err(invalid)?;
     let nodes = |shared: &Shared| -> Vec<_> {

@@ -8,7 +8,7 @@ use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
 use tenure_core::ids::{Ballot, RecordNo, Slot};
 use tenure_core::replica::record::Record;
-use tenure_host::{Appended, Group, Log};
+use tenure_host::{Appended, DiskJob, Group, Log};
 use tenure_rt::net::{Listener, Stream};
 use tenure_rt::{block_on, clock};
 
@@ -35,11 +35,11 @@ impl Log for NoLog {
     fn seal(&mut self) -> io::Result<Nothing> {
         Ok(Nothing)
     }
-    fn promise(&mut self, _: Ballot, _: Option<Membership>) -> io::Result<()> {
-        Ok(())
+    fn promise(&mut self, _: Ballot, _: Option<Membership>) -> DiskJob<()> {
+        Box::new(|| Ok(()))
     }
-    fn load(&mut self, _: Slot, _: Slot) -> io::Result<Vec<Entry>> {
-        Ok(Vec::new())
+    fn load(&mut self, _: Slot, _: Slot) -> DiskJob<Vec<Entry>> {
+        Box::new(|| Ok(Vec::new()))
     }
 }
 

@@ -34,6 +34,8 @@ pub enum DiskDone {
     },
     /// The sync of a snapshot's content or name.
     Snapshot,
+    /// A read of the log.
+    Load,
 }
 
 /// A disk operation, and when it will be done.
@@ -87,6 +89,8 @@ pub struct Storage {
     waits_for_room: bool,
     /// What the node was last told about free space.
     space: Space,
+    /// The result of the read that is in progress.
+    loading: Option<Input>,
 }
 
 /// The number of segments to keep ahead, including one for emergencies.
@@ -109,6 +113,7 @@ impl Storage {
             ahead: 0,
             waits_for_room: false,
             space: Space::Enough,
+            loading: None,
         }
     }
 
@@ -360,6 +365,16 @@ impl Server {
         process.map_or_else(Vec::new, |process| process.storage.load(disk, from, upto))
     }
 
+    /// Passes loaded entries to the node later. The host reads on another thread, so the node runs on
+    /// meanwhile, also while the disk hangs.
+    pub fn delay_load(&mut self, now: Nanos, first: Slot, entries: Vec<Entry>) -> Option<Stored> {
+        let at = (now + self.knobs.sync_min).max(self.hangs_until);
+        let loading = &mut self.process()?.storage.loading;
+        let open = loading.replace(Input::Loaded { first, entries });
+        assert!(open.is_none(), "the log is read one piece at a time");
+        Some((at, DiskDone::Load))
+    }
+
     /// An operation on the disk of a running process is done. Returns the next one that it began.
     pub(super) fn stored(
         &mut self,
@@ -377,6 +392,11 @@ impl Server {
             DiskDone::Chunk { slot, index } => {
                 let process = self.process()?;
                 process.inbox.push_back(Input::ChunkStored { slot, index });
+                None
+            }
+            DiskDone::Load => {
+                let process = self.process()?;
+                process.inbox.extend(process.storage.loading.take());
                 None
             }
             DiskDone::Snapshot => self.snapshot_done(now, checkers, marks),

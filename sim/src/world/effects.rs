@@ -187,13 +187,8 @@ impl World {
                         .on_decided_entry(slot, entry, &mut self.checkers.errors);
                     slot = slot.next();
                 }
-                self.tell(
-                    index,
-                    Input::Loaded {
-                        first: from,
-                        entries,
-                    },
-                );
+                let begun = self.servers[index].delay_load(self.now, from, entries);
+                self.expect_disk(index, begun);
             }
             Output::SnapshotChunk { .. }
             | Output::SnapshotAbandoned

@@ -18,7 +18,7 @@ use tenure_core::wal::recovery::{Floor, Recovery, Verdict};
 use tenure_core::wal::superblock::{self, COPIES, COPY_BYTES, COPY_STRIDE, Durable, Pending};
 use tenure_core::wal::writer::{AppendError, Writer};
 use tenure_core::wal::{ATOM_BYTES, LogIdentity, Sizes};
-use tenure_host::{Appended, Group, Log};
+use tenure_host::{Appended, DiskJob, Group, Log};
 
 /// Small segments, so that a run fills several.
 const SIZES: Sizes = Sizes::new(64 << 10, 128 << 10);
@@ -317,22 +317,23 @@ impl Log for SimLog {
         })
     }
 
-    fn promise(&mut self, ballot: Ballot, membership: Option<Membership>) -> io::Result<()> {
+    fn promise(&mut self, ballot: Ballot, membership: Option<Membership>) -> DiskJob<()> {
         let durable = self.superblock.take().expect("no change is in flight");
         let pending = durable.promise(ballot, membership);
         self.superblock = Some(write_superblock(&mut lock(&self.image), pending));
-        Ok(())
+        Box::new(|| Ok(()))
     }
 
-    fn load(&mut self, from: Slot, upto: Slot) -> io::Result<Vec<Entry>> {
+    fn load(&mut self, from: Slot, upto: Slot) -> DiskJob<Vec<Entry>> {
         let mut plan = self.writer.index().plan(from, upto);
         let image = lock(&self.image);
         while let Some(piece) = plan.next_piece() {
             let file = &image.segments[&piece.segment].cache;
             let bytes = &file[at(piece.offset)..at(piece.offset + piece.len)];
-            plan.take(&piece, bytes).map_err(io::Error::other)?;
+            let taken = plan.take(&piece, bytes);
+            taken.unwrap_or_else(|damage| panic!("the log can be read again: {damage}"));
         }
-        Ok(plan.finish())
+        Box::new(|| Ok(plan.finish()))
     }
 }
 

@@ -3,6 +3,7 @@
 use super::*;
 use crate::opening::{DiskOptions, Owner};
 use bytes::Bytes;
+use std::fs::File;
 use std::path::Path;
 use tempfile::TempDir;
 use tenure_core::ids::{ClusterId, Epoch, Incarnation, NodeId, Round};
@@ -51,7 +52,7 @@ fn refuses_everything(disk: &mut Disk) {
         disk.promise(ballot(9), None),
         Err(DiskError::Failed)
     ));
-    let loaded = disk.load(Slot::new(1), Slot::new(1));
+    let loaded = disk.plan_read(Slot::new(1), Slot::new(1));
     assert!(matches!(loaded, Err(DiskError::Failed)));
 }
 

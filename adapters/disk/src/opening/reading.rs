@@ -2,21 +2,20 @@
 //! read-only, and the reader may be another user.
 
 use super::{DiskOptions, Opening, SUPERBLOCK, check_formatted};
-use crate::disk::{DiskState, load};
+use crate::disk::DiskState;
 use crate::end_file::{EndFile, check_end};
 use crate::error::DiskError;
 use crate::files::Files;
 use crate::keeper::SnapshotFiles;
 use crate::lock::DirectoryLock;
+use crate::log_read::LogRead;
 use crate::segments::Segments;
 use crate::superblock::SuperblockFile;
-use std::collections::BTreeMap;
-use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use tenure_core::entry::Entry;
-use tenure_core::ids::{SegmentNo, Slot};
+use tenure_core::ids::Slot;
 use tenure_core::replica::record::Recovered;
 use tenure_core::wal::writer::Writer;
 
@@ -26,7 +25,6 @@ pub struct StoredLog {
     segments: Segments,
     /// Only its index is used.
     writer: Writer,
-    readers: BTreeMap<SegmentNo, File>,
     end_check: Result<(), DiskError>,
     _lock: Arc<DirectoryLock>,
 }
@@ -94,7 +92,6 @@ impl Opening {
             dir: self.dir,
             segments: self.segments,
             writer,
-            readers: BTreeMap::new(),
             end_check,
             _lock: self.lock,
         };
@@ -103,14 +100,19 @@ impl Opening {
 }
 
 impl StoredLog {
-    /// Like [`crate::Disk::load`].
+    /// Reads what [`crate::Disk::plan_read`] would.
     ///
     /// # Errors
     ///
     /// A segment can't be read, or is damaged.
     pub fn load(&mut self, from: Slot, upto: Slot) -> Result<Vec<Entry>, DiskError> {
-        let plan = self.writer.index().plan(from, upto);
-        load(&self.dir, &self.segments, &mut self.readers, plan)
+        let read = LogRead {
+            dir: self.dir.clone(),
+            segments: self.segments.clone(),
+            plan: self.writer.index().plan(from, upto),
+            unsynced: None,
+        };
+        read.run()
     }
 
     /// Checks that the log has all that was ever synced to it.

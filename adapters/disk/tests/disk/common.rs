@@ -80,6 +80,11 @@ pub(crate) fn put(disk: &mut Disk, number: u64, record: &Record) -> Result<(), D
     Ok(())
 }
 
+pub(crate) fn load(disk: &Disk, from: u64, upto: u64) -> Vec<Entry> {
+    let read = disk.plan_read(Slot::new(from), Slot::new(upto));
+    read.unwrap().run().unwrap()
+}
+
 pub(crate) fn slots(recovered: &Recovered) -> Vec<u64> {
     let slots = recovered.accepted.iter();
     slots.map(|entry| entry.slot.get()).collect()

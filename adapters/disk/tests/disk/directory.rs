@@ -1,11 +1,13 @@
 //! A data directory is created, opened, and refused with an error that names it.
 
 use crate::common::{
-    INCARNATION, OWNER, accepted, ballot, begin, entry, format, fresh, open, put, slots, tiny,
+    INCARNATION, OWNER, accepted, ballot, begin, entry, format, fresh, load, open, put, slots, tiny,
 };
 use bytes::Bytes;
 use std::fs;
 use std::io;
+use std::sync::mpsc::Receiver;
+use std::time::Duration;
 use tempfile::TempDir;
 use tenure_core::entry::{Entry, EntryKind};
 use tenure_core::ids::{Boot, ClusterId, NodeId, RecordNo, SegmentNo, Slot};
@@ -32,13 +34,13 @@ fn what_was_synced_is_there_after_a_restart() {
     assert_eq!(recovered.promised, ballot(1));
     assert_eq!(recovered.decided, Slot::new(45));
     assert_eq!(slots(&recovered), [46, 47, 48, 49, 50]);
-    let loaded = disk.load(Slot::new(10), Slot::new(30)).unwrap();
+    let loaded = load(&disk, 10, 30);
     let expected: Vec<_> = (10..=30).map(|slot| entry(slot, 3000)).collect();
     assert_eq!(loaded, expected);
-    assert_eq!(disk.load(Slot::new(51), Slot::new(60)).unwrap(), []);
+    assert_eq!(load(&disk, 51, 60), []);
     // The log continues.
     put(&mut disk, 1, &accepted(51, 3000)).unwrap();
-    assert_eq!(disk.load(Slot::new(51), Slot::new(60)).unwrap().len(), 1);
+    assert_eq!(load(&disk, 51, 60).len(), 1);
     drop(disk);
     let (_, recovered) = open(dir.path()).unwrap();
     assert_eq!(slots(&recovered), [46, 47, 48, 49, 50, 51]);
@@ -208,10 +210,7 @@ fn one_group_at_a_time_is_synced() {
     assert!(!sealed.is_empty());
     // Appending and reading go on, but sealing must wait.
     disk.append(RecordNo::new(2), &accepted(2, 10)).unwrap();
-    assert_eq!(
-        disk.load(Slot::new(1), Slot::new(1)).unwrap(),
-        [entry(1, 10)]
-    );
+    assert_eq!(load(&disk, 1, 1), [entry(1, 10)]);
     assert!(matches!(disk.seal(), Err(DiskError::NotSynced)));
     let synced = std::thread::spawn(move || sealed.sync()).join().unwrap();
     assert_eq!(synced.unwrap(), Some(RecordNo::new(1)));
@@ -224,6 +223,52 @@ fn one_group_at_a_time_is_synced() {
         empty
     });
     assert!(disk.seal().unwrap().is_empty());
+}
+
+/// The thread that appends is the node's. Each operation on a file waits here until the test has
+/// taken its event, so a call that made one, or that waited for a segment, would never return.
+#[test]
+fn appending_sealing_and_planning_wait_for_no_file() {
+    let dir = TempDir::new().unwrap();
+    format(dir.path());
+    let (trace, events) = std::sync::mpsc::sync_channel(0);
+    let options = DiskOptions {
+        trace: Some(trace),
+        ..tiny()
+    };
+    // Takes events while `job` runs.
+    fn beside<T: Send>(events: &Receiver<FileEvent>, job: impl FnOnce() -> T + Send) -> T {
+        std::thread::scope(|scope| {
+            let running = scope.spawn(job);
+            while !running.is_finished() {
+                drop(events.recv_timeout(Duration::from_millis(1)));
+            }
+            running.join().unwrap()
+        })
+    }
+    let mut disk = beside(&events, || {
+        Disk::open(dir.path(), OWNER, options).unwrap().0
+    });
+    // Dropped before the disk, which waits for its threads.
+    let events = events;
+    let writer = disk.superblock_writer();
+    beside(&events, || writer.promise(ballot(1), None).unwrap());
+    let mut waits = 0;
+    for slot in 1..=12 {
+        // A group takes a few events, and a segment one for each page.
+        let record = accepted(slot, 20_000);
+        while disk.waits_for_segment(Some(&record)) {
+            waits += 1;
+            drop(events.recv_timeout(Duration::from_millis(1)));
+        }
+        disk.append(RecordNo::new(slot), &record).unwrap();
+        let sealed = disk.seal().unwrap();
+        disk.space().unwrap();
+        assert_eq!(load(&disk, slot, slot), [entry(slot, 20_000)]);
+        assert_eq!(load(&disk, 1, slot)[0], entry(1, 20_000));
+        beside(&events, || sealed.sync().unwrap());
+    }
+    assert!(waits > 0, "the log caught up with the spare segments");
 }
 
 #[test]

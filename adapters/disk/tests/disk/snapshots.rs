@@ -1,6 +1,6 @@
 //! Snapshots in files, and the truncation of the log that they allow.
 
-use crate::common::{accepted, ballot, begin, fresh, open, put, slots};
+use crate::common::{accepted, ballot, begin, fresh, load, open, put, slots};
 use std::fs;
 use std::path::Path;
 use tempfile::TempDir;
@@ -105,8 +105,8 @@ fn what_a_snapshot_stands_for_goes_and_the_rest_is_recovered() {
     assert!(first > SegmentNo::new(1));
     let left = names(dir.path(), "wal");
     assert!(left.len() < before && left[0] == format!("{:08}.seg", first.get()));
-    assert_eq!(disk.load(Slot::new(1), Slot::new(5)).unwrap(), []);
-    assert!(!disk.load(Slot::new(31), Slot::new(40)).unwrap().is_empty());
+    assert_eq!(load(&disk, 1, 5), []);
+    assert!(!load(&disk, 31, 40).is_empty());
     // A promise still works.
     disk.promise(ballot(7), None).unwrap();
     drop((disk, keeper));

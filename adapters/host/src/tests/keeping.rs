@@ -2,7 +2,8 @@
 
 use super::{Events, Words, Written, test};
 use crate::{
-    Appended, Host, HostError, HostOptions, Keeper, Kept, Log, Metrics, NodeSender, Steps, SyncMode,
+    Appended, DiskJob, Host, HostError, HostOptions, Keeper, Kept, Log, Metrics, NodeSender, Steps,
+    SyncMode,
 };
 use bytes::Bytes;
 use std::io;
@@ -128,9 +129,9 @@ impl Log for Disk {
         })
     }
 
-    fn promise(&mut self, ballot: Ballot, _: Option<Membership>) -> io::Result<()> {
+    fn promise(&mut self, ballot: Ballot, _: Option<Membership>) -> DiskJob<()> {
         self.events.add(format!("promise {}", ballot.round));
-        Ok(())
+        Box::new(|| Ok(()))
     }
 
     fn close(&mut self) -> io::Result<()> {
@@ -138,8 +139,8 @@ impl Log for Disk {
         Ok(())
     }
 
-    fn load(&mut self, _: Slot, _: Slot) -> io::Result<Vec<Entry>> {
-        Ok(Vec::new())
+    fn load(&mut self, _: Slot, _: Slot) -> DiskJob<Vec<Entry>> {
+        Box::new(|| Ok(Vec::new()))
     }
 }
 

@@ -33,7 +33,7 @@ use tenure_core::replica::message::Message;
 use tenure_core::replica::record::{Record, Recovered};
 use tenure_core::time::HostTime;
 use tenure_host::{
-    Appended, Group, Host, HostOptions, Log, NodeSender, Peers, Steps, SyncMode, publish,
+    Appended, DiskJob, Group, Host, HostOptions, Log, NodeSender, Peers, Steps, SyncMode, publish,
 };
 use tenure_rt::net::Dialer;
 use tenure_rt::tls::Given;
@@ -67,13 +67,14 @@ impl Log for Memory {
         Ok(Nothing)
     }
 
-    fn promise(&mut self, _: Ballot, _: Option<Membership>) -> io::Result<()> {
-        Ok(())
+    fn promise(&mut self, _: Ballot, _: Option<Membership>) -> DiskJob<()> {
+        Box::new(|| Ok(()))
     }
 
-    fn load(&mut self, from: Slot, upto: Slot) -> io::Result<Vec<Entry>> {
+    fn load(&mut self, from: Slot, upto: Slot) -> DiskJob<Vec<Entry>> {
         let entries = self.0.range(from..=upto);
-        Ok(entries.map(|(_, entry)| entry.clone()).collect())
+        let entries = entries.map(|(_, entry)| entry.clone()).collect();
+        Box::new(|| Ok(entries))
     }
 }
 
