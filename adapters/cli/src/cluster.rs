@@ -57,6 +57,8 @@ pub(crate) struct ReportedStatus {
     pub(crate) lock_changes: u64,
     sync_ms: f64,
     recent_sync_ms: f64,
+    /// The longest recent round of its loop. Version 0.1 does not report it.
+    pub(crate) longest_round_ms: Option<f64>,
     pub(crate) disk: ReportedDisk,
     pub(crate) token_key: String,
     /// The last step of a rotation of the token key: `added` or `swapped`.

@@ -74,6 +74,8 @@ documents! {
         sync_ms: f64 = numbers.syncs().1,
         /// The median duration of the last 15 syncs.
         recent_sync_ms: f64 = numbers.of_one("tenure_log_sync_recent_seconds") * 1000.0,
+        /// The longest time for which it answered nothing, in the last one to two minutes.
+        longest_round_ms?: Option<f64> = Some(numbers.of_one("tenure_round_longest_seconds") * 1000.0),
         disk: DiskBody = DiskBody::of(numbers),
         /// The ID of its token key. Servers with the same key have the same ID.
         token_key: String = keyring.name(),

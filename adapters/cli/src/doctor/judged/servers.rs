@@ -2,6 +2,7 @@
 
 use super::{Check, ClusterFindings, alike, keys, values_by_server};
 use crate::cluster::{ClusterState, ReportedServer, ReportedStatus};
+use tenure_core::limits::ELECTION_TIMEOUT;
 
 const GROUP: &str = "servers";
 /// The minimum number of connections. If a server supports fewer, its limit for open files is low.
@@ -14,6 +15,7 @@ pub(super) fn judge(found: &ClusterFindings) -> Vec<Check> {
     let mut checks = all_answer.unless(servers.down().map(silent));
     checks.extend(versions(servers));
     checks.extend(keys::judge(servers));
+    checks.extend(rounds(servers));
     let drains = found.config.members.iter().filter(|member| member.drains);
     checks.extend(drains.map(|member| drained(member.id)));
     checks.extend(found.joining().map(joining));
@@ -80,6 +82,25 @@ fn versions(servers: &ClusterState) -> Option<Check> {
     } else {
         Check::good(GROUP, format!("one version: {version}{in_use}"))
     })
+}
+
+/// The longest rounds of the servers' loops.
+fn rounds(servers: &ClusterState) -> Vec<Check> {
+    let all = || {
+        let up = servers.up();
+        up.filter_map(|(id, status)| Some((id, status.longest_round_ms?)))
+    };
+    let Some(longest) = all().map(|(_, ms)| ms).reduce(f64::max) else {
+        return Vec::new();
+    };
+    let too_long = all().filter(|(_, ms)| ms / 1000.0 >= ELECTION_TIMEOUT.as_secs_f64());
+    let too_long = too_long.map(|(id, ms)| {
+        Check::warning(GROUP, format!("server {id} answered nothing for {ms:.0} ms in the last two minutes"))
+            .cause("one round of its loop took that long, which causes an election if it leads")
+            .fix("check that its machine has a free core, does not swap, and has no CPU limit that throttles it")
+    });
+    let good = format!("the longest recent round of a server took {longest:.1} ms");
+    Check::good(GROUP, good).unless(too_long)
 }
 
 fn drained(id: u64) -> Check {

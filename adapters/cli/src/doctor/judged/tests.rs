@@ -13,7 +13,7 @@ fn well() -> Value {
                 "id": id, "peer": format!("h{id}:7602"), "version": "0.1.0", "program_level": 3, "state": "follower", "leader": 1,
                 "uptime_ms": 7_200_000, "clock_ms": 1_000_000_000 + id, "change": 7, "hash": "abcd", "epoch": 1,
                 "decided": 500, "applied": 500, "elections_won": 1, "locks": 3, "sync_ms": 0.5,
-                "recent_sync_ms": 1.5, "token_key": "k3y", "connections_max": 24_000,
+                "recent_sync_ms": 1.5, "longest_round_ms": id, "token_key": "k3y", "connections_max": 24_000,
                 "disk": { "free_bytes": 1_u64 << 40, "full": false },
             },
         })
@@ -67,6 +67,8 @@ fn a_healthy_cluster_is_reported_as_healthy() {
         .collect();
     let disks = "all have free space; the slowest sync takes 1.5 ms".to_owned();
     assert!(good.contains(&disks), "{good:?}");
+    let rounds = "the longest recent round of a server took 3.0 ms".to_owned();
+    assert!(good.contains(&rounds), "{good:?}");
 }
 
 /// A change of what the servers report, the expected state and text of the first result, and words
@@ -130,6 +132,7 @@ fn faults() -> Vec<Fault> {
         ("/servers/1/status/clock_ms", json!(999_997_000), Warning, "server 2 is 2 s behind the others", "logs", "chrony"),
         ("/servers/1/status/disk/full", json!(true), Wrong, "the disk of server 2 is full", "refuses new locks", "free space"),
         ("/servers/1/status/disk/free_bytes", json!(5 << 20), Warning, "the disk of server 2 is nearly full: 5 MiB free", "snapshots", "free space"),
+        ("/servers/1/status/longest_round_ms", json!(340.2), Warning, "server 2 answered nothing for 340 ms in the last two minutes", "election", "free core"),
         ("/servers/1/status/recent_sync_ms", json!(150.0), Warning, "the disk of server 2 is slow: a sync takes 150.0 ms", "majority", "iostat"),
     ]
 }
@@ -235,7 +238,13 @@ fn a_server_of_an_earlier_version_is_not_blamed_for_it() {
     let status = told["servers"][1]["status"]
         .as_object_mut()
         .expect("it is one");
-    for field in ["recent_sync_ms", "token_key", "connections_max", "peer"] {
+    for field in [
+        "recent_sync_ms",
+        "longest_round_ms",
+        "token_key",
+        "connections_max",
+        "peer",
+    ] {
         status.remove(field);
     }
     assert_eq!(found(&told), []);
