@@ -124,6 +124,9 @@ pub const LEADERSHIP_BACKOFF_MAX: Duration = Duration::from_secs(15 * 60);
 /// How old a leader's oldest open proposal may get before it reports that it has no quorum (rule
 /// 26).
 pub const COMMIT_STALL: Duration = Duration::from_secs(2);
+/// How long a candidate or a leader waits for slow disks of its majority (rule 48). A promise takes
+/// four syncs.
+pub const DISK_PATIENCE: Duration = Duration::from_secs(8);
 /// How long a forwarded command may be missing from the log before it is forwarded again.
 pub const FORWARD_RETRY: Duration = Duration::from_millis(250);
 /// How long the leader may answer no ping before a follower holds back its commands.

@@ -36,6 +36,7 @@ mod requests;
 mod rights;
 mod room;
 mod rotation;
+mod slow_disks;
 mod slowness;
 mod snapshots;
 mod time;

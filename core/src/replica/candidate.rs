@@ -54,8 +54,8 @@ impl Polling {
 pub(super) struct Preparing {
     tally: PromiseTally,
     ballot: Ballot,
-    /// When it last made progress: it stood, its own promise became durable, or a part of another
-    /// promise arrived.
+    /// When it last made progress: it stood, its own promise became durable, a voter began to write
+    /// one, or a part of one arrived.
     moved_at: HostTime,
     /// The last time at which promises could still come. A moment of silence does not end the
     /// attempt.
@@ -90,6 +90,14 @@ impl Preparing {
     const fn move_on(&mut self, now: HostTime) {
         self.moved_at = now;
         self.open_at = now;
+    }
+
+    /// Notes that a voter has raised its promise to `ballot`. Its disk may have been busy with another
+    /// promise until now, so the wait for it begins again (rule 48).
+    pub(super) fn on_promise_begun(&mut self, ballot: Ballot, now: HostTime) {
+        if ballot == self.ballot {
+            self.move_on(now);
+        }
     }
 
     /// Whether promises may still come, or could within the last `TRY`.

@@ -4,7 +4,7 @@ use super::candidate::{Polling, Preparing};
 use super::message::{Beat, TimeHeard};
 use super::{Effect, Peer, Replica, Role};
 use crate::ids::{Ballot, Epoch, NodeId};
-use crate::limits::{CHECK_QUORUM, COMMIT_STALL, ELECTION_TIMEOUT, RANK_DELAY};
+use crate::limits::{CHECK_QUORUM, DISK_PATIENCE, ELECTION_TIMEOUT, RANK_DELAY};
 use crate::rng::Rng;
 use crate::time::{ClusterTime, HostTime};
 use alloc::vec::Vec;
@@ -19,9 +19,6 @@ const SILENCE: Duration = Duration::from_millis(120);
 /// How long a candidate waits for the next answer before it starts again, unless it waits for
 /// disks.
 pub(super) const TRY: Duration = CHECK_QUORUM;
-/// How long a candidate waits for disks. A promise takes four syncs, and a server that needs longer
-/// than this for them could not lead either.
-const PROMISE_MAX: Duration = COMMIT_STALL.saturating_mul(4);
 
 /// How long a server lets others stand first after its proposals or the promises to it did not get
 /// through.
@@ -210,7 +207,7 @@ impl Replica {
                 }
             }
             Role::Preparing(preparing) => {
-                let is_in_vain = self.now.since(preparing.moved_at()) >= PROMISE_MAX;
+                let is_in_vain = self.now.since(preparing.moved_at()) >= DISK_PATIENCE;
                 if is_in_vain {
                     self.election.step_aside(self.now);
                 }

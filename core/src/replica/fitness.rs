@@ -61,6 +61,11 @@ impl Fitness {
         mine > theirs * SLOW_TIMES && mine > theirs + SLOW_BY
     }
 
+    /// Whether its disk hangs, or did so with its last record.
+    pub(super) fn is_very_slow(self) -> bool {
+        self.disk() >= HANGS
+    }
+
     fn disk(self) -> Duration {
         Duration::from_micros(self.disk_us.into())
     }
@@ -71,6 +76,9 @@ impl Fitness {
 pub(super) struct DiskPace {
     probe: Option<(RecordNo, HostTime)>,
     mean: Duration,
+    /// The last sample if the disk hung for it, and otherwise zero. The mean needs many samples to
+    /// show that every sync is slow.
+    last_hang: Duration,
 }
 
 impl DiskPace {
@@ -82,6 +90,11 @@ impl DiskPace {
         if let Some((_, at)) = self.probe.take_if(|(record, _)| *record <= through) {
             let taken = now.since(at);
             self.mean = self.mean * (MEAN_OVER - 1) / MEAN_OVER + taken / MEAN_OVER;
+            self.last_hang = if taken >= HANGS {
+                taken
+            } else {
+                Duration::ZERO
+            };
         }
     }
 
@@ -124,13 +137,26 @@ impl Replica {
 
     /// This server's own fitness, for its pongs.
     pub(super) fn fitness(&self) -> Fitness {
-        let disk_us = self.disk.takes(self.now).as_micros();
+        let takes = self.disk.takes(self.now).max(self.disk.last_hang);
         Fitness {
             hears_quorum: self.hears_quorum(),
             space: self.space,
             stops: self.stops,
-            disk_us: u32::try_from(disk_us).unwrap_or(u32::MAX),
+            disk_us: u32::try_from(takes.as_micros()).unwrap_or(u32::MAX),
         }
+    }
+
+    /// Whether every majority that answers includes a very slow disk, and no server with a much faster
+    /// disk than this one could lead. Then an election would only add its promises to the wait
+    /// (rule 48).
+    pub(super) fn depends_on_slow_disk(&self) -> bool {
+        let mine = self.fitness();
+        let is_fast =
+            |(_, peer): &(NodeId, &Peer)| self.hears(peer) && !peer.fitness.is_very_slow();
+        let fast = self.voting_peers().filter(is_fast).count() + usize::from(!mine.is_very_slow());
+        let is_faster = |(_, peer): (NodeId, &Peer)| mine.is_slow_beside(peer.fitness);
+        let is_to_blame = mine.is_very_slow() && self.fit_peers().any(is_faster);
+        fast < self.config.quorum() && !is_to_blame
     }
 
     /// The peers that may lead and are fit to.

@@ -17,7 +17,7 @@ use super::{Bounds, Effect, Replica, Role};
 use crate::config::Config;
 use crate::entry::{Entry, EntryBuilder, EntryKind};
 use crate::ids::{Ballot, NodeId, RecordNo, Slot, TraceId};
-use crate::limits::{CHECK_QUORUM, COMMIT_STALL, ELECTION_TIMEOUT};
+use crate::limits::{CHECK_QUORUM, COMMIT_STALL, DISK_PATIENCE, ELECTION_TIMEOUT};
 use crate::time::{ClusterTime, HostTime};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -78,6 +78,8 @@ pub(super) struct Leading {
     /// When the leader next looks for a better one.
     pub(super) hand_over_after: HostTime,
     outranked: Option<Outranked>,
+    /// How long a proposal may stay open, or unsynced here.
+    stall_after: Duration,
     beats: u64,
     first_round: u64,
     confirmed_round: u64,
@@ -119,6 +121,7 @@ impl Leading {
             hand_over: None,
             hand_over_after: since.plus(SETTLE),
             outranked: None,
+            stall_after: COMMIT_STALL,
             beats: 0,
             first_round: round + 1,
             confirmed_round: 0,
@@ -197,7 +200,7 @@ impl Leading {
         let own = self.own.front().map(|first| first.at);
         open.into_iter()
             .chain(own)
-            .any(|at| now.since(at) > COMMIT_STALL)
+            .any(|at| now.since(at) > self.stall_after)
     }
 
     fn is_lost(&self, now: HostTime, log: &MemoryLog) -> bool {
@@ -449,8 +452,14 @@ impl Replica {
     }
 
     pub(super) fn tick_leader(&mut self, out: &mut Vec<Effect>) {
-        let Role::Leading(leading) = &self.role else {
+        let waits_for_disk = self.leads() && self.depends_on_slow_disk();
+        let Role::Leading(leading) = &mut self.role else {
             return;
+        };
+        leading.stall_after = if waits_for_disk {
+            DISK_PATIENCE
+        } else {
+            COMMIT_STALL
         };
         if leading.is_stalled(self.now) {
             self.election.step_aside(self.now);

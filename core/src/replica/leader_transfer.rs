@@ -222,7 +222,11 @@ impl Replica {
             return Some((successor, Why::Drains));
         }
         let faster = |peer: &Peer| mine.is_slow_beside(peer.fitness);
-        if let Some((successor, _)) = self.best(faster) {
+        // If all disks become slow together, the last pongs do not show it yet. So the successor must
+        // have stored what this disk hangs on.
+        if let Some((successor, _)) = self.best(faster)
+            && (!mine.is_very_slow() || self.role.leading()?.lag(successor) == Some(0))
+        {
             return Some((successor, Why::Disk));
         }
         let best = self.best(|peer| !peer.fitness.is_slow_beside(mine))?.0;

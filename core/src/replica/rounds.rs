@@ -141,6 +141,11 @@ impl Replica {
         };
         peer.heard_at = Some(now);
         peer.decided = peer.decided.max(pong.decided);
+        if let Role::Preparing(preparing) = &mut self.role
+            && pong.promised > peer.promised
+        {
+            preparing.on_promise_begun(pong.promised, now);
+        }
         peer.promised = peer.promised.max(pong.promised);
         peer.fitness = pong.fitness;
         let Role::Leading(leading) = &mut self.role else {

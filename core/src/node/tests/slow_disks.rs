@@ -1,0 +1,92 @@
+//! Slow disks under load: they cause no election that would not help (rule 48).
+
+use super::*;
+
+const SYNCS_MS: [u32; 3] = [50, 300, 1_050];
+
+/// Three servers of which the first leads. Then these disks become slow.
+fn slowed(slow: &[u64], sync_ms: u32) -> World {
+    let mut world = World::new(3);
+    world.run(MS * 1_000);
+    assert_eq!(world.leader(), 1);
+    for node in slow {
+        world.slow_disk(*node, MS * sync_ms);
+    }
+    world.notes.clear();
+    world
+}
+
+/// Claims locks at server 2. Each second claim arrives just after a sync has begun, so it takes two.
+fn claim_in_pairs(world: &mut World, sync_ms: u32) {
+    for pair in 0..4 {
+        let tags = ["a", "b"].map(|name| {
+            let tag = world.ask(2, Client::None, acquire(&alloc::format!("{name}{pair}"), 0));
+            world.run(MS * 5);
+            tag
+        });
+        world.run(MS * (2 * sync_ms + 100));
+        for tag in tags {
+            assert!(matches!(world.answer(tag), Answer::Granted(_)));
+        }
+    }
+}
+
+/// The number of elections that were won, and of transfers that began.
+fn changes(world: &World) -> usize {
+    let is_change = |(_, note): &&(u64, OperatorEvent)| {
+        matches!(
+            note,
+            OperatorEvent::Leading { .. } | OperatorEvent::HandingOver { .. }
+        )
+    };
+    world.notes.iter().filter(is_change).count()
+}
+
+#[test]
+fn a_leader_stays_if_no_faster_disk_could_replace_it() {
+    let cases: [(&[u64], bool); 5] = [
+        (&[2], false),
+        (&[2, 3], false),
+        (&[1, 2, 3], false),
+        (&[2], true),
+        (&[1, 2], true),
+    ];
+    for sync_ms in SYNCS_MS {
+        for (slow, is_third_down) in cases {
+            let mut world = slowed(slow, sync_ms);
+            if is_third_down {
+                world.nodes.remove(&3);
+            }
+            claim_in_pairs(&mut world, sync_ms);
+            assert_eq!(
+                changes(&world),
+                0,
+                "{slow:?}, {sync_ms} ms, {is_third_down}"
+            );
+        }
+    }
+}
+
+/// A voter may be writing a promise to itself when the candidate asks it.
+#[test]
+fn an_election_waits_for_two_promises_of_a_disk() {
+    for sync_ms in SYNCS_MS {
+        for slow in [&[2][..], &[3], &[2, 3]] {
+            let mut world = slowed(slow, sync_ms);
+            world.nodes.remove(&1);
+            world.run(MS * (8 * sync_ms + 300));
+            assert_eq!(changes(&world), 1, "{slow:?}, {sync_ms} ms");
+        }
+    }
+}
+
+#[test]
+fn a_leader_does_not_wait_for_ever_for_a_disk_of_its_majority() {
+    let mut world = slowed(&[2], 3_600_000);
+    world.nodes.remove(&3);
+    world.ask(1, Client::None, acquire("a", 0));
+    world.run(limits::DISK_PATIENCE - MS * 100);
+    assert_eq!(world.leader(), 1);
+    world.run(MS * 200);
+    assert!(world.leaders().is_empty());
+}
