@@ -34,6 +34,7 @@ mod roles;
 mod rotation;
 mod seats;
 mod secure;
+mod slow_disks;
 mod status;
 mod stop;
 mod tls;
