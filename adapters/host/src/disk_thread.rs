@@ -8,6 +8,8 @@ use std::task::{Context, Poll, Waker, ready};
 use tenure_rt::standby::{self, Call};
 use tenure_rt::sync::oneshot;
 
+type Running<T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send>>;
+
 /// Where a job runs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Place {
@@ -24,7 +26,7 @@ pub(crate) enum Place {
 pub(crate) struct DiskThread<T> {
     name: &'static str,
     calls: Option<mpsc::SyncSender<Call>>,
-    running: Option<Pin<Box<dyn Future<Output = io::Result<T>> + Send>>>,
+    running: Option<Running<T>>,
     /// The result of the last job, until it is taken.
     done: Option<io::Result<T>>,
 }

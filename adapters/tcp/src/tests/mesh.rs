@@ -511,13 +511,15 @@ fn the_node_runs_while_a_new_peer_is_recorded() {
         let (begins, mut begun) = tenure_rt::sync::mpsc::channel(1);
         let (end, ends) = std::sync::mpsc::channel();
         let store = Box::new(move |_: &_| {
-            begins.try_send(()).expect("there is one write");
+            let thread = std::thread::current().id();
+            begins.try_send(thread).expect("there is one write");
             let ended = ends.recv_timeout(Duration::from_secs(20));
             ended.map_err(io::Error::other)
         });
         let one = start_with(&all, listener_1, 101, store);
         let _two = start(&changed(&all, 2, &[]), listener_2, 102);
-        begun.recv().await;
+        let writer = begun.recv().await.expect("the write begins");
+        assert_ne!(writer, std::thread::current().id());
         assert_eq!(one.count("2 up"), 0);
         end.send(()).expect("the write waits");
         one.wait_for("2 said 5", 1).await;

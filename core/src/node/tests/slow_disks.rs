@@ -51,7 +51,8 @@ fn a_leader_stays_if_no_faster_disk_could_replace_it() {
         (&[2], true),
         (&[1, 2], true),
     ];
-    for sync_ms in SYNCS_MS {
+    // These disks write no trailing seals. A sync of a second that waits for one takes two.
+    for sync_ms in SYNCS_MS.into_iter().chain([2_100]) {
         for (slow, is_third_down) in cases {
             let mut world = slowed(slow, sync_ms);
             if is_third_down {
@@ -65,6 +66,25 @@ fn a_leader_stays_if_no_faster_disk_could_replace_it() {
             );
         }
     }
+}
+
+/// After one sync the mean of the others is still low.
+#[test]
+fn a_leader_stays_whose_disk_is_a_little_slower_than_other_slow_ones() {
+    let mut world = slowed(&[2, 3], 300);
+    world.slow_disk(1, MS * 700);
+    claim_in_pairs(&mut world, 700);
+    assert_eq!(changes(&world), 0);
+}
+
+#[test]
+fn a_leader_does_not_wait_for_its_own_disk_if_a_faster_one_could_lead() {
+    let mut world = slowed(&[1], 3_600_000);
+    world.nodes.remove(&3);
+    world.is_lost = |_, message| matches!(message, Message::TakeOver { .. });
+    world.ask(1, Client::None, acquire("a", 0));
+    world.run(limits::COMMIT_STALL + MS * 100);
+    assert!(world.leaders().is_empty());
 }
 
 /// A voter may be writing a promise to itself when the candidate asks it.
