@@ -59,8 +59,12 @@ pub const PENDING_MAX: usize = 16 << 10;
 pub const COMMAND_ID_WINDOW: usize = 64 << 10;
 /// Clients of one server that wait for a ticket.
 pub const WAITING_MAX: usize = 128 << 10;
-/// Linearizable reads of one server that wait for a round.
+/// Reads of one server that wait for the leader, and also those that wait for a budget.
 pub const READS_MAX: usize = 16 << 10;
+/// Work of one round for each lane of reads (`machine/read_budget.rs`), about half a millisecond.
+pub const READ_WORK_MAX: usize = 16 << 10;
+/// The time from a round that leaves reads over to the next one. Such a round usually takes longer.
+pub const READ_PAUSE: Duration = Duration::from_micros(100);
 /// Requests for a backup that wait for a snapshot at one server.
 pub const BACKUPS_MAX: usize = 8;
 

@@ -23,7 +23,7 @@
 //! | `limit`, `work_queue`, `indirect`, `selector` | limits and work queues, whose locks the server finds |
 //! | `expiry`, `settle`, `budget` | what ends by time, in bounded pieces |
 //! | `state`, `store` | the records, and the parts that own their tables |
-//! | `view`, `session_list`, `history` | what queries read |
+//! | `view`, `session_list`, `history`, `read_budget` | what queries read, and how their work is counted |
 //! | `snapshot`, `digest`, `audit` | the state as bytes, as a hash, and its invariants |
 //! | `successor` | what tells a cluster from an earlier one: after a restore, or a second founding |
 
@@ -89,6 +89,7 @@ mod plan;
 mod position;
 mod queue_key;
 mod quota;
+mod read_budget;
 mod reenter;
 mod renewal;
 mod revoke;
@@ -99,6 +100,7 @@ mod session;
 mod session_list;
 mod settle;
 pub mod snapshot;
+mod sorted;
 mod state;
 mod store;
 mod successor;
@@ -118,11 +120,13 @@ pub use audit::Violation;
 pub use contended::Contended;
 pub use dry_run::DryRun;
 pub use ended::Ended;
+pub(crate) use history::EventSearch;
 pub use history::{Claim, EventId, EventPage, Transition, What};
 pub(crate) use lookup::Found;
 pub use metadata::CardView;
 pub use position::PlaceView;
 pub use quota::UserFull;
+pub(crate) use read_budget::ReadBudget;
 pub use session_list::{SessionView, WaitingView};
 pub use successor::{RestoreTimes, WrongClock};
 pub use verdict::Verdict;

@@ -133,8 +133,10 @@ pub struct Queues {
     pub commands: usize,
     /// Callers that wait for a ticket.
     pub waiters: usize,
-    /// Reads that wait for a round.
+    /// Reads that wait for the leader, and also those that wait for a budget.
     pub reads: usize,
+    /// The budget of a round for each lane of reads.
+    pub read_work: usize,
     /// Callers that watch locks.
     pub watches: usize,
 }
@@ -145,6 +147,7 @@ impl Default for Queues {
             commands: limits::PENDING_MAX,
             waiters: limits::WAITING_MAX,
             reads: limits::READS_MAX,
+            read_work: limits::READ_WORK_MAX,
             watches: limits::WATCHES_MAX,
         }
     }
@@ -363,7 +366,7 @@ impl Node {
             queued: [
                 self.pending.commands(),
                 self.pending.waiters(),
-                self.reads.len(),
+                self.reads.len() + self.reads.backlog_len(),
                 self.watches.len(),
             ],
         }
@@ -400,7 +403,10 @@ impl Node {
         let now = self.now;
         match input {
             Input::Tick => self.tick(),
-            Input::Flush => self.flush(),
+            Input::Flush => {
+                self.flush();
+                self.end_round();
+            }
             Input::Peer {
                 from,
                 boot,
@@ -447,6 +453,7 @@ impl Node {
             Input::Request { tag, request } => self.request(tag, request),
             Input::Gone { tag, returns } => self.gone(tag, returns),
             Input::Closed { conn } => self.closed(conn),
+            Input::Congestion { conn, is_congested } => self.on_congestion(conn, is_congested),
         }
     }
 

@@ -28,6 +28,7 @@ mod moving_on;
 mod names;
 mod operators;
 mod oracle;
+mod pipelined;
 mod plain;
 mod receipts;
 mod roles;

@@ -21,8 +21,7 @@ use tenure_rt::{clock, select};
 mod picture;
 mod screen;
 
-/// The time between updates. For each update a server walks over all its locks, which takes 46 ms
-/// for a million.
+/// The time between updates. For each update a server walks over all its locks, in slices.
 const EVERY: Duration = Duration::from_secs(2);
 /// The time over which `--once` measures a rate.
 const RATE_OVER: Duration = Duration::from_millis(500);

@@ -6,7 +6,7 @@ use prometheus::Histogram;
 use std::collections::BTreeMap;
 use tenure_core::ids::Tag;
 use tenure_core::machine::answer::Answer;
-use tenure_core::node::input::{Ask, Request};
+use tenure_core::node::input::{Ask, Input, Request};
 use tenure_core::node::output::Reply;
 use tenure_core::time::HostTime;
 
@@ -16,6 +16,8 @@ pub(crate) struct Connections {
     open: BTreeMap<u64, Connection>,
     /// The connections with replies that were not flushed.
     touched: Vec<u64>,
+    /// The connections that have become congested, until the node is told.
+    congested: Vec<u64>,
 }
 
 struct Connection {
@@ -23,6 +25,7 @@ struct Connection {
     /// The requests whose last reply is still to come.
     waiting: BTreeMap<u64, TimedRequest>,
     touched: bool,
+    is_congested: bool,
 }
 
 struct TimedRequest {
@@ -43,6 +46,7 @@ impl Connections {
             metrics,
             open: BTreeMap::new(),
             touched: Vec::new(),
+            congested: Vec::new(),
         }
     }
 
@@ -51,6 +55,7 @@ impl Connections {
             replies,
             waiting: BTreeMap::new(),
             touched: false,
+            is_congested: false,
         };
         let old = self.open.insert(conn, caller);
         assert!(old.is_none(), "a connection's number is used once");
@@ -131,8 +136,24 @@ impl Connections {
             if let Some(caller) = self.open.get_mut(&conn) {
                 caller.touched = false;
                 caller.replies.flush();
+                if caller.replies.is_congested() && !caller.is_congested {
+                    caller.is_congested = true;
+                    self.congested.push(conn);
+                }
             }
         }
+    }
+
+    /// The inputs that tell the node which connections have become congested.
+    pub(crate) fn take_congested(&mut self) -> impl Iterator<Item = Input> {
+        let (conns, is_congested) = (self.congested.drain(..), true);
+        conns.map(move |conn| Input::Congestion { conn, is_congested })
+    }
+
+    /// The input that tells the node that a connection has caught up, if it was congested.
+    pub(crate) fn drained(&mut self, conn: u64) -> Option<Input> {
+        let (caller, is_congested) = (self.open.get_mut(&conn)?, false);
+        std::mem::take(&mut caller.is_congested).then_some(Input::Congestion { conn, is_congested })
     }
 }
 

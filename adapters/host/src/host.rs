@@ -440,6 +440,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
             let is_new = asked == now; // its request is among these inputs
             if is_new { inputs } else { &mut gone }.push(farewell);
         };
+        self.inputs.extend(self.callers.take_congested());
         for told in self.from_callers.drain(..) {
             match told {
                 FromCaller::Open(conn, replies) => self.callers.open(conn, replies),
@@ -453,6 +454,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
                         part(&mut self.inputs, asked, Input::Gone { tag, returns });
                     }
                 }
+                FromCaller::Drained(conn) => self.inputs.extend(self.callers.drained(conn)),
                 FromCaller::Close(conn) => {
                     let returns = false;
                     for (tag, asked) in self.callers.close(conn) {

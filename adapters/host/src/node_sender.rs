@@ -26,6 +26,12 @@ pub trait Replies: Send {
 
     /// Sends the delivered replies, once for all replies of a round.
     fn flush(&mut self) {}
+
+    /// Whether the connection lags behind with its replies, after a flush. The node then builds no
+    /// answers to its queries until it calls [`Conn::drained`].
+    fn is_congested(&mut self) -> bool {
+        false
+    }
 }
 
 /// The queue is full. The request was not taken and changed nothing.
@@ -62,6 +68,8 @@ pub(crate) enum FromCaller {
     Request(Tag, Request),
     /// The caller does not wait for the answer any more.
     Gone { tag: Tag, returns: bool },
+    /// The connection has caught up with its replies.
+    Drained(u64),
     /// The connection has ended, and with it all its requests.
     Close(u64),
     /// The token keys have changed, and the IDs of the cluster's certificate authorities.
@@ -229,6 +237,11 @@ impl Conn {
     pub async fn gone(&self, request: u64, returns: bool) {
         let tag = self.tag(request);
         self.tell(FromCaller::Gone { tag, returns }).await;
+    }
+
+    /// The connection has caught up, after [`Replies::is_congested`].
+    pub async fn drained(&self) {
+        self.tell(FromCaller::Drained(self.id)).await;
     }
 
     /// Ends the connection, and with it all its requests.

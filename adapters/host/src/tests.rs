@@ -137,6 +137,7 @@ impl Steps for Script {
             Input::Peer { .. } => self.events.add("heard"),
             Input::Loaded { .. } => self.load(out),
             Input::Tick
+            | Input::Congestion { .. }
             | Input::LevelStored { .. }
             | Input::ChunkStored { .. }
             | Input::HandOver { .. }

@@ -21,12 +21,15 @@ use tenure_core::time::HostTime;
 use tenure_core::token::PublicKey;
 use tenure_host::{ArrivalClock, Conn, Full, NodeSender, Replies, Stopped};
 use tenure_rt::sync::Notify;
-use tenure_rt::{JoinHandle, clock, lock, spawn};
+use tenure_rt::{JoinHandle, clock, lock, spawn, yield_now};
 
 /// The pause before a failed release is repeated.
 const AGAIN_PAUSE: Duration = Duration::from_millis(250);
 /// How long a client's request waits for its first reply. A node that runs answers earlier.
 const REPLY_PATIENCE: Duration = REQUEST_PATIENCE.saturating_add(Duration::from_secs(1));
+
+/// While more pages than this wait for the HTTP thread, the node builds no further answers to queries.
+const PAGES_MAX: usize = 4;
 
 /// The connection to the node for all requests of this listener.
 pub(crate) struct Gateway {
@@ -47,6 +50,8 @@ struct GatewayState {
 #[derive(Default)]
 struct Mailbox {
     replies: Vec<(u64, Reply)>,
+    /// How many of the replies are pages.
+    pages: usize,
     /// Calls whose callers disconnected, and whether the caller will ask again.
     gone: Vec<(u64, bool)>,
     orphans: Vec<(ZoneId, Ask)>,
@@ -119,6 +124,7 @@ impl Gateway {
         let mail = Mail {
             shared: Arc::clone(&shared),
             batch: Vec::new(),
+            is_congested: false,
         };
         let conn = sender.open(Box::new(mail)).await?;
         let arrivals = ArrivalClock::start();
@@ -294,10 +300,27 @@ const fn is_last(reply: &Reply) -> bool {
     )
 }
 
+/// Whether a reply is a page of a list, which may be large.
+const fn is_page(reply: &Reply) -> bool {
+    matches!(
+        reply,
+        Reply::Locks { .. }
+            | Reply::Events { .. }
+            | Reply::Sessions { .. }
+            | Reply::SessionContents { .. }
+            | Reply::Waiting { .. }
+            | Reply::Limits { .. }
+            | Reply::Items { .. }
+            | Reply::Queues { .. }
+    )
+}
+
 /// The host's side of the mailbox.
 struct Mail {
     shared: Arc<GatewayState>,
     batch: Vec<(u64, Reply)>,
+    /// Whether the mailbox had too many pages after the last flush.
+    is_congested: bool,
 }
 
 impl Replies for Mail {
@@ -306,8 +329,21 @@ impl Replies for Mail {
     }
 
     fn flush(&mut self) {
-        lock(&self.shared.mailbox).replies.append(&mut self.batch);
+        let pages = self
+            .batch
+            .iter()
+            .filter(|(_, reply)| is_page(reply))
+            .count();
+        let mut mailbox = lock(&self.shared.mailbox);
+        mailbox.replies.append(&mut self.batch);
+        mailbox.pages += pages;
+        self.is_congested = mailbox.pages > PAGES_MAX;
+        drop(mailbox);
         self.shared.news.notify_one();
+    }
+
+    fn is_congested(&mut self) -> bool {
+        self.is_congested
     }
 }
 
@@ -337,6 +373,13 @@ async fn sort_mail(gateway: Arc<Gateway>) {
         for (zone, ask) in mail.orphans.drain(..) {
             gateway.give_back(zone, ask);
         }
+        let pages = std::mem::take(&mut mail.pages);
+        if pages > 0 {
+            yield_now().await; // the calls encode their pages before more are taken
+        }
+        if pages > PAGES_MAX {
+            gateway.conn.drained().await;
+        }
     }
 }
 
@@ -357,3 +400,6 @@ impl Calls {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

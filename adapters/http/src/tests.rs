@@ -13,6 +13,7 @@ mod hang_up;
 mod hostile;
 mod http2;
 mod limits;
+mod lists;
 mod manual;
 mod members;
 mod metrics;

@@ -19,6 +19,8 @@ struct DuplexState {
     limits: OutputLimits,
     /// Wakes the reading task when it must also write, or end.
     task: Waker,
+    /// Whether [`WriteEnd::drained`] returns once the output is empty.
+    was_congested: bool,
     /// Why the connection is broken, if it is.
     broken: Option<io::ErrorKind>,
 }
@@ -48,6 +50,7 @@ pub fn split(stream: Stream, limits: OutputLimits) -> (WriteEnd, ReadEnd) {
         output: BytesMut::new(),
         limits,
         task: Waker::noop().clone(),
+        was_congested: false,
         broken: None,
     }));
     (WriteEnd(Arc::clone(&shared)), ReadEnd(shared))
@@ -73,11 +76,33 @@ impl WriteEnd {
         }
         let mut context = Context::from_waker(Waker::noop());
         let written = shared.poll_write(&mut context);
-        if !matches!(written, Poll::Ready(Ok(()))) {
+        if !matches!(written, Poll::Ready(Ok(()))) || shared.was_congested {
             // The task polls the socket again with its own waker, or sees that the connection is
-            // broken.
+            // broken or drained.
             shared.task.wake_by_ref();
         }
+    }
+
+    /// Whether more than `bytes` wait for the kernel. If so, [`Self::drained`] will return.
+    pub fn is_congested(&self, bytes: usize) -> bool {
+        let mut shared = lock(&self.0);
+        let is_congested = shared.output.len() > bytes;
+        shared.was_congested |= is_congested;
+        is_congested
+    }
+
+    /// Returns when the kernel has accepted all output after a congestion. The reading task must
+    /// await it together with [`ReadEnd::read`], which writes. The future may be dropped at any time.
+    pub async fn drained(&self) {
+        poll_fn(|_| {
+            let mut shared = lock(&self.0);
+            if !shared.is_drained() {
+                return Poll::Pending;
+            }
+            shared.was_congested = false;
+            Poll::Ready(())
+        })
+        .await;
     }
 
     /// Closes the connection as soon as the reading task runs.
@@ -98,7 +123,16 @@ impl ReadEnd {
     ///
     /// The connection is broken, or a writer has closed it.
     pub async fn read(&mut self, input: &mut BytesMut) -> io::Result<usize> {
-        poll_fn(|context| lock(&self.0).poll_read(context, input)).await
+        poll_fn(|context| {
+            let mut shared = lock(&self.0);
+            let was_drained = shared.is_drained();
+            let read = shared.poll_read(context, input);
+            if shared.is_drained() && !was_drained {
+                context.waker().wake_by_ref();
+            }
+            read
+        })
+        .await
     }
 }
 
@@ -111,6 +145,10 @@ impl Drop for ReadEnd {
 }
 
 impl DuplexState {
+    fn is_drained(&self) -> bool {
+        self.was_congested && self.output.is_empty()
+    }
+
     fn poll_write(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         let written = self.stream.poll_write_all(context, &mut self.output);
         if let Poll::Ready(Err(error)) = &written {

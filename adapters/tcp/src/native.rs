@@ -29,6 +29,8 @@ const LIMITS: OutputLimits = OutputLimits {
     output_bytes_max: 32 << 20,
     deaf_above_bytes: Some(1 << 20),
 };
+/// While more bytes of answers than this are unsent, the queries of a connection wait.
+const CONGESTED_ABOVE_BYTES: usize = 256 << 10;
 /// How long a client at a port with TLS may take to authenticate.
 const PROOF_PATIENCE: Duration = Duration::from_secs(10);
 /// How long a client that sent invalid data may take to read the error.
@@ -149,6 +151,10 @@ impl Replies for NativeConnection {
     fn flush(&mut self) {
         self.writer.flush();
     }
+
+    fn is_congested(&mut self) -> bool {
+        self.writer.is_congested(CONGESTED_ABOVE_BYTES)
+    }
 }
 
 async fn connection(
@@ -233,6 +239,10 @@ async fn read(
                 if connection.is_anonymous() {
                     return Err(CloseReason::Unproved);
                 }
+                continue;
+            }
+            () = shared.writer.drained() => {
+                conn.drained().await;
                 continue;
             }
             heard = reader.read(&mut input) => heard?,

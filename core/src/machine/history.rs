@@ -11,10 +11,7 @@ use super::key::{Key, is_counter};
 use super::state::{Grant, Lock, Ticket};
 use super::table::Ref;
 use crate::ids::{Fence, SessionId, Slot, TicketId, ZoneId};
-use crate::limits::{
-    CLAIM_KEYS_MAX, HISTORY_ANSWER_BYTES, HISTORY_BYTES_MAX, HISTORY_PAGE_BYTES, HISTORY_PAGE_MAX,
-    PACE_GRANTS,
-};
+use crate::limits::{CLAIM_KEYS_MAX, HISTORY_BYTES_MAX, HISTORY_PAGE_BYTES, PACE_GRANTS};
 use crate::time::ClusterTime;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::String;
@@ -23,6 +20,9 @@ use bytes::Bytes;
 use core::fmt;
 use core::fmt::{Display, Formatter};
 use core::time::Duration;
+pub(crate) use search::EventSearch;
+
+mod search;
 
 /// The position of an event in the log.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
@@ -509,59 +509,4 @@ impl Machine {
         let all = self.histories.of.iter();
         all.map(|(zone, history)| (*zone, history))
     }
-
-    /// The events of the selected locks of a zone after a position, or the latest ones.
-    pub(crate) fn event_page(
-        &self,
-        zone: ZoneId,
-        after: Option<EventId>,
-        limit: usize,
-        is_meant: impl Fn(&[u8]) -> bool,
-    ) -> EventPage {
-        let limit = limit.clamp(1, HISTORY_PAGE_MAX);
-        let (end, asked) = (EventId::end_of(self.applied), after.unwrap_or_default());
-        let Some(history) = self.history(zone) else {
-            return EventPage {
-                transitions: Vec::new(),
-                upto: end.max(asked),
-                is_cut: asked < self.histories.since,
-            };
-        };
-        let mut is_cut = asked < history.forgotten();
-        let found = history.after(asked);
-        let found = found.filter(|head| is_meant(history.key(head)));
-        let (found, goes_on) = if after.is_some() {
-            page(found, limit)
-        } else {
-            let (mut last, is_full) = page(found.rev(), limit);
-            last.reverse();
-            // A client that asked for this many knows that there may be earlier ones.
-            is_cut &= !is_full;
-            (last, false)
-        };
-        let last = found.last().map(|head| head.moment);
-        let transitions = found.iter().map(|head| history.transition(head));
-        EventPage {
-            transitions: transitions.collect(),
-            upto: last.filter(|_| goes_on).unwrap_or(end).max(asked),
-            is_cut,
-        }
-    }
-}
-
-/// The first events that fit in one answer, at least one, and whether more follow.
-fn page<'a>(
-    found: impl Iterator<Item = &'a EventHead>,
-    limit: usize,
-) -> (Vec<&'a EventHead>, bool) {
-    let (mut page, mut bytes) = (Vec::new(), 0);
-    for head in found {
-        bytes += head.len();
-        let has_room = page.len() < limit && bytes <= HISTORY_ANSWER_BYTES;
-        if !has_room && !page.is_empty() {
-            return (page, true);
-        }
-        page.push(head);
-    }
-    (page, false)
 }

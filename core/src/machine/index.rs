@@ -1,8 +1,5 @@
 //! Finds records by a hash of their name. It is never iterated, so no result depends on its order,
 //! and servers can have different seeds. The seed prevents clients from choosing keys that collide.
-//!
-//! There is no ordered index of keys. It would cost 12 bytes a lock and a search in every command,
-//! for lists that operators rarely request.
 
 use super::table::{Ref, Table};
 use crate::hash::hash64_after;

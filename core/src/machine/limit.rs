@@ -23,9 +23,11 @@ use alloc::vec::Vec;
 use core::fmt;
 
 mod group;
+mod usage;
 mod view;
 
 pub use group::Group;
+pub(crate) use usage::LimitUse;
 pub use view::LimitView;
 
 /// A limit, or an override of one.
@@ -41,6 +43,12 @@ pub(crate) struct Limit {
 }
 
 impl Limit {
+    /// The bytes by which a name is sorted. Overrides follow their limit, although `/` sorts after
+    /// `-` and `.`.
+    pub(crate) fn sort_bytes(name: &str) -> impl Iterator<Item = u8> {
+        name.bytes().map(|byte| if byte == b'/' { 0 } else { byte })
+    }
+
     /// The name of the limit that this one overrides, if any.
     pub(crate) fn overrides(&self) -> Option<&str> {
         self.name.split_once('/').map(|(limit, _)| limit)

@@ -1,13 +1,19 @@
-//! Records that are found by their names, and that become due at a time. Index and timers belong to
-//! the table, so a record that is added or removed is added or removed in all three.
+//! Records that are found by their names, and that become due at a time. Indexes and timers belong to
+//! the table, so a record that is added or removed is added or removed in all of them.
 
 use super::index::{Hasher, Index};
+use super::sorted::{Position, Sorted};
 use super::table::{Ref, Table};
 use super::timers::Timers;
 use crate::ids::ZoneId;
-use core::ops::{Deref, DerefMut};
+use alloc::vec::Vec;
+use core::cmp::Ordering;
+use core::ops::{Bound, Deref, DerefMut};
 
 mod records;
+
+/// Compares two names.
+type NameOrder<N> = fn(&N, &N) -> Ordering;
 
 /// A record with a name that is unique in its zone.
 pub(super) trait NamedRecord: Clone {
@@ -15,6 +21,10 @@ pub(super) trait NamedRecord: Clone {
     /// The order of the timers: a time, and then a name, so that there are no ties. Records that
     /// never become due have none.
     type Due: Ord;
+
+    /// The order of the names, if queries list these records. Only then the table has an ordered
+    /// index.
+    const ORDER: Option<NameOrder<Self::Name>> = None;
 
     fn hash(hasher: Hasher, zone: ZoneId, name: &Self::Name) -> u64;
 
@@ -30,11 +40,18 @@ fn hash_of<T: NamedRecord>(hasher: Hasher, record: &T) -> Option<u64> {
     Some(T::hash(hasher, zone, name))
 }
 
+/// Compares the zones and names of two records of a kind that is listed.
+fn compare<T: NamedRecord>(a: (ZoneId, &T::Name), b: (ZoneId, &T::Name)) -> Ordering {
+    let by_name = || T::ORDER.map_or(Ordering::Equal, |order| order(a.1, b.1));
+    a.0.cmp(&b.0).then_with(by_name)
+}
+
 /// A table with an index of the records' names, and with timers for some of the records.
 #[derive(Debug)]
 pub(super) struct NamedTable<T> {
     table: Table<T>,
     index: Index<T>,
+    sorted: Sorted<T>,
     timers: Timers<T>,
     hasher: Hasher,
 }
@@ -50,6 +67,7 @@ impl<T> NamedTable<T> {
         Self {
             table: Table::default(),
             index: Index::default(),
+            sorted: Sorted::default(),
             timers: Timers::default(),
             hasher,
         }
@@ -98,6 +116,42 @@ impl<T: NamedRecord> NamedTable<T> {
         self.named(zone, name).map(|at| self.table.at(at))
     }
 
+    /// The records of a zone from a name on, in [`NamedRecord::ORDER`].
+    pub(super) fn listed<'a>(
+        &'a self,
+        zone: ZoneId,
+        from: Bound<&T::Name>,
+    ) -> impl Iterator<Item = (Ref<T>, &'a T)> + use<'a, T> {
+        let all = self.sorted.iter_from(self.seek(zone, from));
+        let all = all.map(|at| (at, self.table.at(at)));
+        all.take_while(move |(_, record)| record.name().is_some_and(|(of, _)| of == zone))
+    }
+
+    fn seek(&self, zone: ZoneId, from: Bound<&T::Name>) -> Position {
+        self.sorted.seek(|at| {
+            self.table.at(at).name().is_some_and(|own| match from {
+                Bound::Included(name) => compare::<T>(own, (zone, name)).is_lt(),
+                Bound::Excluded(name) => compare::<T>(own, (zone, name)).is_le(),
+                Bound::Unbounded => own.0 < zone,
+            })
+        })
+    }
+
+    /// Where a record belongs in the ordered index. `None` if it is not listed.
+    fn position_of(&self, at: Ref<T>) -> Option<Position> {
+        let (zone, name) = T::ORDER.and_then(|_| self.table.at(at).name())?;
+        Some(self.seek(zone, Bound::Included(name)))
+    }
+
+    /// The listed records in order, found without the ordered index.
+    fn sort(&self) -> Vec<Ref<T>> {
+        let all = self.table.iter().take_while(|_| T::ORDER.is_some());
+        let all = all.filter_map(|(at, record)| Some((record.name()?, at)));
+        let mut all: Vec<_> = all.collect();
+        all.sort_unstable_by(|a, b| compare::<T>(a.0, b.0));
+        all.into_iter().map(|(_, at)| at).collect()
+    }
+
     pub(super) fn insert(&mut self, record: T) -> Ref<T> {
         let name = hash_of(self.hasher, &record);
         let at = self.table.insert(record);
@@ -105,6 +159,9 @@ impl<T: NamedRecord> NamedTable<T> {
             let (table, hasher) = (&self.table, self.hasher);
             let rehash = |at| hash_of(hasher, table.at(at)).unwrap_or_default();
             self.index.insert(name, at, rehash);
+        }
+        if let Some(position) = self.position_of(at) {
+            self.sorted.insert(position, at);
         }
         at
     }
@@ -115,10 +172,13 @@ impl<T: NamedRecord> NamedTable<T> {
         self.table.remove(at)
     }
 
-    /// Removes the record from the index. It stays, and must not have a name from then on.
+    /// Removes the record from the indexes. It stays, and must not have a name from then on.
     pub(super) fn forget_name(&mut self, at: Ref<T>) {
         if let Some(name) = hash_of(self.hasher, self.table.at(at)) {
             self.index.remove(name, at);
+        }
+        if let Some(position) = self.position_of(at) {
+            self.sorted.remove(position, at);
         }
     }
 
@@ -133,7 +193,7 @@ impl<T: NamedRecord> NamedTable<T> {
         self.timers.clear(at, |at| table.at(at).due());
     }
 
-    /// Builds the index after a snapshot was read. Returns whether all names are different.
+    /// Builds the indexes after a snapshot was read. Returns whether all names are different.
     #[must_use]
     pub(super) fn rebuild_index(&mut self) -> bool {
         let (table, hasher) = (&self.table, self.hasher);
@@ -141,7 +201,19 @@ impl<T: NamedRecord> NamedTable<T> {
         let index = Index::of_table(table, name, |a, b| a.name() == b.name());
         let is_sound = index.is_some();
         self.index = index.unwrap_or_default();
+        self.sorted = Sorted::of(&self.sort());
         is_sound
+    }
+
+    /// Whether the ordered index has each listed record, in order.
+    fn is_sorted(&self) -> bool {
+        let all = || self.sorted.iter_from(Position::default());
+        let names = || all().filter_map(|at| self.table.peek(at)?.name());
+        let listed = self.iter().take_while(|_| T::ORDER.is_some());
+        let listed = listed.filter_map(|(_, record)| record.name()).count();
+        names().is_sorted_by(|a, b| compare::<T>(*a, *b).is_lt())
+            && names().count() == listed
+            && all().count() == listed
     }
 
     /// Whether each record is found by its name, and the timers are in order. `is_timed` tells which
@@ -154,6 +226,7 @@ impl<T: NamedRecord> NamedTable<T> {
         let timed = || self.iter().filter(|(_, record)| is_timed(record));
         names().all(|(at, (zone, name))| self.named(zone, name) == Some(at))
             && names().count() == self.index.len()
+            && self.is_sorted()
             && timed().all(|(at, _)| self.timers.has(at))
             && timed().count() == self.timers.len()
             && self.timers.is_sound(|at| self.table.at(at).due())

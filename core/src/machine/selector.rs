@@ -151,6 +151,11 @@ impl Selector {
         self.node.matches(key)
     }
 
+    /// The number of terms. [`Self::matches`] reads a key at most once for each.
+    pub(crate) fn terms(&self) -> usize {
+        self.node.terms()
+    }
+
     /// Whether a condition is about a reserved pair, such as `_queue`.
     pub(crate) fn names_reserved(&self) -> bool {
         self.node.names_reserved()
@@ -158,6 +163,13 @@ impl Selector {
 }
 
 impl SelectorExpr {
+    fn terms(&self) -> usize {
+        match self {
+            Self::Any(nodes) | Self::All(nodes) => nodes.iter().map(Self::terms).sum(),
+            Self::Pair { .. } | Self::Types { .. } | Self::Count { .. } => 1,
+        }
+    }
+
     fn names_reserved(&self) -> bool {
         match self {
             Self::Any(nodes) | Self::All(nodes) => nodes.iter().any(Self::names_reserved),

@@ -7,12 +7,14 @@ use super::hold::millis;
 use super::key::Key;
 use super::parts::Parts;
 use super::state::{Grant, Session};
+use super::table::Ref;
 use super::view::WaiterView;
 use crate::ids::{Fence, RequestSeq, SessionId, TicketId, ZoneId};
 use crate::limits::SESSION_SHOWN_MAX;
 use crate::time::ClusterTime;
 use alloc::vec::Vec;
 use bytes::Bytes;
+use core::ops::Bound::Excluded;
 
 /// One session, as it is at one position of the log.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -43,22 +45,25 @@ pub struct WaitingView {
 }
 
 impl Machine {
-    /// The claims of a zone with an id above `after` that wait for a lock that `is_meant` accepts,
-    /// in no particular order.
-    pub(crate) fn tickets_of(
+    /// The ids of the claims of a zone above `after`, in order. The wait of some may be over.
+    pub(crate) fn tickets_after(
         &self,
         zone: ZoneId,
         after: TicketId,
-        is_meant: impl Fn(&[u8]) -> bool,
     ) -> impl Iterator<Item = TicketId> {
-        let all = self.tickets.iter().map(|(_, ticket)| ticket);
-        all.filter(move |ticket| {
-            ticket.zone == zone
-                && ticket.id > after
-                && self.is_ticket_alive(ticket)
-                && self.locks_wanted(ticket).any(&is_meant)
-        })
-        .map(|ticket| ticket.id)
+        let all = self.tickets.listed(zone, Excluded(&after));
+        all.map(|(_, ticket)| ticket.id)
+    }
+
+    /// The keys that a claim named. `None` if it does not wait.
+    pub(crate) fn keys_of_ticket(
+        &self,
+        zone: ZoneId,
+        id: TicketId,
+    ) -> Option<impl Iterator<Item = &[u8]>> {
+        let ticket = self.tickets.get(zone, &id)?;
+        self.is_ticket_alive(ticket)
+            .then(|| self.locks_wanted(ticket))
     }
 
     /// Returns one waiting claim, with times counted from `now`.
@@ -78,12 +83,52 @@ impl Machine {
         })
     }
 
-    /// The live sessions of a zone and the names of their clients, in no particular order.
-    pub(crate) fn sessions_of(&self, zone: ZoneId) -> impl Iterator<Item = (SessionId, &[u8])> {
-        let all = self.sessions.iter();
-        let alive =
-            all.filter(move |(at, session)| session.zone == zone && self.is_session_alive(*at));
-        alive.map(|(_, session)| (session.id, &*session.identifier))
+    /// The ids of the sessions of a zone above `after`, in order. Some may have expired.
+    pub(crate) fn sessions_after(
+        &self,
+        zone: ZoneId,
+        after: SessionId,
+    ) -> impl Iterator<Item = SessionId> {
+        let all = self.sessions.listed(zone, Excluded(&after));
+        all.map(|(_, session)| session.id)
+    }
+
+    /// The name of the client of a live session.
+    pub(crate) fn identifier_of(&self, zone: ZoneId, id: SessionId) -> Option<&[u8]> {
+        Some(&self.sessions.at(self.session_of(zone, id)?).identifier)
+    }
+
+    /// The grants of a session after the one with the fence `last`. If it has no such grant, all.
+    fn grants_after(
+        &self,
+        (zone, id): (ZoneId, SessionId),
+        last: Fence,
+    ) -> impl Iterator<Item = Ref<Grant>> {
+        let (session, last) = (self.session_of(zone, id), self.grants.named(zone, &last));
+        let last = last.filter(|at| self.grants.at(*at).session() == session);
+        let session = session.map(|at| self.sessions.at(at)).into_iter();
+        session.flat_map(move |of| self.grants.of_after(of, last))
+    }
+
+    /// The fences and keys of those grants.
+    pub(crate) fn keys_held_in(
+        &self,
+        session: (ZoneId, SessionId),
+        last: Fence,
+    ) -> impl Iterator<Item = (Fence, impl Iterator<Item = &[u8]>)> {
+        let grants = self.grants_after(session, last);
+        let grants = grants.map(|at| self.grants.at(at));
+        grants.map(|grant| (grant.fence, self.locks_held(grant)))
+    }
+
+    /// The keys that the waiting claims of a session named.
+    pub(crate) fn keys_wanted_in(
+        &self,
+        (zone, id): (ZoneId, SessionId),
+    ) -> impl Iterator<Item = &[u8]> {
+        let session = self.session_of(zone, id).map(|at| self.sessions.at(at));
+        let tickets = session.into_iter().flat_map(|of| self.tickets.of(of));
+        tickets.flat_map(|ticket| self.locks_wanted(ticket))
     }
 
     /// Returns one session, with its remaining time counted from `now`.
@@ -123,9 +168,7 @@ impl Machine {
         after: Fence,
         now: ClusterTime,
     ) -> impl Iterator<Item = answer::Grant> {
-        let session = self.session_of(zone, id).map(|at| self.sessions.at(at));
-        let grants = session.into_iter().flat_map(|of| self.grants.of(of));
-        let alive = grants.filter(move |at| {
+        let alive = self.grants_after((zone, id), after).filter(move |at| {
             let grant = self.grants.at(*at);
             grant.fence > after && self.is_alive(grant)
         });

@@ -14,6 +14,7 @@ use crate::limits::{HOLDERS_SHOWN_MAX, WAITERS_SHOWN_MAX};
 use crate::time::ClusterTime;
 use alloc::vec::Vec;
 use bytes::Bytes;
+use core::ops::Bound;
 
 /// One lock, as it is at one position of the log.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -212,30 +213,42 @@ impl Machine {
         order::count(self.queues.entries(), root)
     }
 
-    /// The locks of a zone that are held or waited for, or have data or a gate, in no particular
-    /// order. This includes locks whose holders have expired but have not been removed yet.
-    pub(crate) fn stored(&self, zone: ZoneId) -> impl Iterator<Item = StoredLock<'_>> {
-        let locks = self.locks.iter().map(|(_, lock)| lock);
-        let locks = locks.filter(move |lock| lock.zone == zone);
-        let locks = locks.map(move |lock| StoredLock {
-            machine: self,
-            zone,
-            key: &lock.key,
-            lock: Some(lock),
-        });
-        let cards = self.written(zone);
-        locks.chain(cards.filter(|stored| stored.lock.is_none()))
+    /// The locks of a zone that are held or waited for, or have data or a gate, in the order of keys.
+    /// This includes locks whose holders have expired but have not been removed yet. With
+    /// `needs_data` it visits only those with data or a gate, which are usually far fewer.
+    pub(crate) fn stored_from<'a>(
+        &'a self,
+        zone: ZoneId,
+        from: Bound<&[u8]>,
+        needs_data: bool,
+    ) -> impl Iterator<Item = StoredLock<'a>> + use<'a> {
+        let locks = self.locks.listed(zone, from).map(|(_, lock)| lock);
+        let mut locks = locks.take_while(move |_| !needs_data).peekable();
+        let cards = self.metadata.listed(zone, from);
+        let mut written = cards.map(|(_, card)| &*card.key).peekable();
+        core::iter::from_fn(move || {
+            let next_written = written.peek().copied();
+            let lock = locks.next_if(|lock| next_written.is_none_or(|key| *lock.key <= *key));
+            let key = lock.map(|lock| &*lock.key).or(next_written)?;
+            written.next_if_eq(&key);
+            Some(StoredLock {
+                machine: self,
+                zone,
+                key,
+                lock: lock.or_else(|| self.locks.get(zone, key)),
+            })
+        })
     }
 
-    /// The locks of a zone that have data or a gate, which are usually far fewer than all.
-    pub(crate) fn written(&self, zone: ZoneId) -> impl Iterator<Item = StoredLock<'_>> {
-        let cards = self.metadata.iter().map(|(_, card)| card);
-        let cards = cards.filter(move |card| card.zone == zone);
-        cards.map(move |card| StoredLock {
+    /// One of those locks.
+    pub(crate) fn stored(&self, zone: ZoneId, key: &[u8]) -> Option<StoredLock<'_>> {
+        let lock = self.locks.get(zone, key);
+        let written = || self.metadata.get(zone, key).map(|card| &*card.key);
+        Some(StoredLock {
             machine: self,
             zone,
-            key: &card.key,
-            lock: self.locks.get(zone, &card.key),
+            key: lock.map(|lock| &*lock.key).or_else(written)?,
+            lock,
         })
     }
 

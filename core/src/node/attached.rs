@@ -123,6 +123,7 @@ impl Node {
     /// A connection closed. Sessions that have no other connection to this server now last only for
     /// their grace period.
     pub(super) fn closed(&mut self, conn: u64) {
+        self.on_congestion(conn, false);
         for (zone, session) in self.attached.closed(conn) {
             self.detach(zone, session);
         }

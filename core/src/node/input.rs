@@ -173,6 +173,13 @@ pub enum Input {
         /// The connection, as in `Tag::conn` of its requests.
         conn: u64,
     },
+    /// A connection has begun or ceased to lag behind with its answers. Its queries wait meanwhile.
+    Congestion {
+        /// The connection, as in [`Tag::conn`].
+        conn: u64,
+        /// Whether it lags behind.
+        is_congested: bool,
+    },
 }
 
 /// A request of a client, or of the server itself.

@@ -24,6 +24,7 @@ impl Node {
             of("requests", self.pending.commands(), both_max + OPEN_MAX),
             of("waiters", self.pending.waiters(), both_max),
             of("reads", self.reads.len(), queues.reads),
+            of("backlog of reads", self.reads.backlog_len(), queues.reads),
             of("held outputs", self.outbox.held_count(), HELD_OUTPUTS_MAX),
             of("catch-up requests", requests, CATCH_UP_REQUESTS_MAX),
         ]);

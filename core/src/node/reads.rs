@@ -1,20 +1,23 @@
-//! Linearizable queries. This server asks the leader for a slot, and answers once it has applied
-//! that slot.
+//! Queries. For a linearizable one this server asks the leader for a slot. Once it has applied that
+//! slot, the query joins the stale ones in the `backlog`, which `rounds` answers within a budget.
 
 use super::Node;
-use super::input::{Query, Request, Verify};
-use super::output::{Failure, Guessed, Reply};
-use super::rights::{leave_out, leave_out_others};
-use crate::config::{Identity, Reach};
+use super::input::{Query, Request};
+use super::output::Failure;
+use crate::config::Identity;
 use crate::ids::{Boot, Slot, Tag, ZoneId};
 use crate::limits::{FORWARD_RETRY, REQUEST_PATIENCE};
-use crate::machine::command::Command;
-use crate::query::{self, DryRun};
 use crate::time::{ClusterTime, HostTime};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use backlog::Backlog;
 use core::time::Duration;
+
+mod answers;
+mod backlog;
+mod rounds;
+mod turns;
 
 #[derive(Debug)]
 struct PendingQuery {
@@ -55,6 +58,9 @@ pub(super) struct Reads {
     /// to an earlier attempt no longer counts.
     patience: Duration,
     check_at: Option<HostTime>,
+    backlog: Backlog,
+    /// When to continue with the backlog.
+    resume_at: Option<HostTime>,
 }
 
 impl Reads {
@@ -66,8 +72,14 @@ impl Reads {
         }
     }
 
+    /// The number of queries that wait for the leader or for its slot.
     pub(super) const fn len(&self) -> usize {
         self.count
+    }
+
+    /// The number of queries that wait for a budget or for their connection.
+    pub(super) fn backlog_len(&self) -> usize {
+        self.backlog.len()
     }
 
     pub(super) fn ask(&mut self, tag: Tag, by: (Identity, ZoneId), query: Query, born: HostTime) {
@@ -85,6 +97,7 @@ impl Reads {
     }
 
     pub(super) fn gone(&mut self, tag: Tag) {
+        self.backlog.remove(tag);
         let batches = self.batches.values_mut().map(|batch| &mut batch.asked);
         for asked in batches.chain(core::iter::once(&mut self.fresh)) {
             let before = asked.len();
@@ -139,8 +152,8 @@ impl Reads {
         }
     }
 
-    pub(super) const fn wake_at(&self) -> Option<HostTime> {
-        self.check_at
+    pub(super) fn wake_at(&self) -> Option<HostTime> {
+        self.check_at.into_iter().chain(self.resume_at).min()
     }
 }
 
@@ -181,156 +194,20 @@ impl Node {
             .extract_if(.., |_, batch| is_ready(batch));
         for (_, batch) in ready.collect::<Vec<_>>() {
             let (_, stamp) = batch.at.unwrap_or_default();
-            let stamp = stamp.max(self.machine.stamp());
             for PendingQuery { tag, question, .. } in batch.asked {
                 self.reads.count -= 1;
                 match question {
-                    Question::Query(by, query) => self.reply_to(tag, (&by.0, by.1), &query, stamp),
+                    Question::Query(by, query) => self.reply_to(tag, (&by.0, by.1), query, stamp),
                     Question::Number(asked) => self.reply(tag, self.answer_unknown_number(&asked)),
                 }
             }
         }
     }
 
-    /// Answers `query` from this server's state at the slot that it has applied.
-    pub(super) fn reply_to(
-        &mut self,
-        tag: Tag,
-        by: (&Identity, ZoneId),
-        query: &Query,
-        stamp: ClusterTime,
-    ) {
-        if matches!(query, Query::Snapshot) && self.await_snapshot(tag) {
-            return;
-        }
-        let reply = self.answer_if_allowed(by, query, stamp);
-        if let (Query::Verify(verify), Reply::Failed(Failure::BadProof)) = (query, &reply) {
-            let (key, fence) = (verify.key.clone(), verify.fence);
-            self.note_wrong(by.1, Guessed::Grant { key, fence });
-        }
-        self.reply(tag, reply);
-    }
-
-    fn answer_if_allowed(
-        &self,
-        by: (&Identity, ZoneId),
-        query: &Query,
-        stamp: ClusterTime,
-    ) -> Reply {
-        match self.sight_for_query(by, query) {
-            Ok(sight) => self.answer_within_reach((by, &sight), query, stamp),
-            Err(why) => Reply::Failed(why),
-        }
-    }
-
-    fn answer_within_reach(
-        &self,
-        (by, sight): ((&Identity, ZoneId), &Reach<'_>),
-        query: &Query,
-        stamp: ClusterTime,
-    ) -> Reply {
-        let (zone, slot) = (by.1, self.machine.applied());
-        match query {
-            Query::Config => Reply::Config {
-                shared: self.machine.shared().clone(),
-                slot,
-                stamp,
-                used: self.machine.used(),
-            },
-            Query::Snapshot => self.backup(),
-            Query::Inspect { key } => {
-                let mut view = query::inspect(&self.machine, zone, key, stamp);
-                leave_out(&mut view, sight);
-                Reply::Lock { view, slot, stamp }
-            }
-            Query::Verify(verify) => self.verify((zone, sight), verify, stamp),
-            Query::Position { ticket } => {
-                let place = self.machine.position_view(zone, *ticket, stamp);
-                let place = place.filter(|_| !self.hides(by, *ticket));
-                Reply::Position { place, slot, stamp }
-            }
-            Query::Explain(command) => Reply::DryRun {
-                outcome: self.foresee(command, sight),
-                slot,
-                stamp,
-            },
-            Query::Sessions(query) => Reply::Sessions {
-                page: query::sessions(&self.machine, zone, query, sight, stamp),
-                slot,
-            },
-            Query::SessionContents { session, after } => {
-                let whose = (zone, *session);
-                let contents = query::session_contents(&self.machine, whose, *after, stamp);
-                let grants = contents.iter().flat_map(|of| &of.grants);
-                Reply::SessionContents {
-                    tokens: grants.map(|grant| self.proofs.of_grant(grant)).collect(),
-                    contents,
-                    slot,
-                }
-            }
-            Query::Waiting(wanted) => Reply::Waiting {
-                page: query::waiting(&self.machine, zone, wanted, sight, stamp),
-                slot,
-            },
-            Query::Limits(wanted) => {
-                let page = query::limits(&self.machine, zone, wanted, sight);
-                Reply::Limits { page, slot, stamp }
-            }
-            Query::Items(wanted) => {
-                let page = query::items(&self.machine, (zone, wanted), sight, stamp);
-                Reply::Items { page, slot, stamp }
-            }
-            Query::Queues(paging) => {
-                let page = query::queues(&self.machine, (zone, paging), sight, stamp);
-                Reply::Queues { page, slot, stamp }
-            }
-            Query::Events(query) => Reply::Events {
-                page: query::event_page(&self.machine, zone, query, sight),
-                slot,
-                stamp,
-            },
-            Query::List(listing) => {
-                let mut page = query::list_seen(&self.machine, zone, listing, sight, stamp);
-                page.locks
-                    .iter_mut()
-                    .for_each(|view| leave_out(view, sight));
-                Reply::Locks { page, slot, stamp }
-            }
-        }
-    }
-
-    fn verify(
-        &self,
-        (zone, sight): (ZoneId, &Reach<'_>),
-        verify: &Verify,
-        stamp: ClusterTime,
-    ) -> Reply {
-        let (key, fence) = (&verify.key, verify.fence);
-        if !self.proofs.is_token_right(&self.machine, zone, verify) {
-            return Reply::Failed(Failure::BadProof);
-        }
-        let mut verdict = query::verify(&self.machine, zone, key, fence, stamp);
-        if let Some(held) = &mut verdict.held {
-            held.others.retain(|key| sight.has(key.as_bytes()));
-        }
-        Reply::Verdict {
-            verdict,
-            slot: self.machine.applied(),
-            stamp,
-        }
-    }
-
-    fn foresee(&self, command: &Command, sight: &Reach<'_>) -> DryRun {
-        let mut outcome = self.machine.dry_run(command);
-        if let DryRun::Fail(refusal) = &mut outcome {
-            leave_out_others(refusal, sight);
-        }
-        outcome
-    }
-
     pub(super) fn tick_reads(&mut self) {
+        self.tick_backlog();
         let now = self.now;
-        if self.reads.wake_at().is_none_or(|at| now < at) && !self.lacks_leader() {
+        if self.reads.check_at.is_none_or(|at| now < at) && !self.lacks_leader() {
             return;
         }
         let patience = if self.lacks_leader() {

@@ -117,8 +117,8 @@ impl Node {
                 self.propose(caller, user, (operation, rates), arrived)?;
             }
             Handling::Read(query) => self.read(tag, by, query)?,
-            Handling::Look(query) => self.reply_to(tag, by, &query, self.machine.stamp()),
-            Handling::Watch(watch) => self.watch(tag, by, watch)?,
+            Handling::Look(query) => self.reply_to(tag, by, query, self.machine.stamp()),
+            Handling::Watch(watch) => self.begin_watch(tag, by, watch)?,
             Handling::Say(reply) => self.reply(tag, reply),
         }
         Ok(())
@@ -141,7 +141,7 @@ impl Node {
         let command = self.command(zone, (user, client), operation)?;
         let query = Query::Explain(Box::new(command));
         if is_stale {
-            self.reply_to(tag, by, &query, self.machine.stamp());
+            self.reply_to(tag, by, query, self.machine.stamp());
         } else {
             self.read(tag, by, query)?;
         }

@@ -31,6 +31,7 @@ mod leader_transfer;
 mod levels;
 mod members;
 mod notes;
+mod read_budget;
 mod reads;
 mod requests;
 mod rights;

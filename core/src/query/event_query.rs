@@ -1,11 +1,12 @@
 //! Reads the events of locks that a server remembers.
 
-use super::{EventId, EventPage, Selector, is_selected};
+use super::{EventId, EventPage, Progress, Reader, Selector, is_selected, terms};
 use crate::config::Reach;
 use crate::ids::ZoneId;
-use crate::machine::Machine;
 use crate::machine::key::Key;
+use crate::machine::{EventSearch, Machine, ReadBudget};
 use bytes::Bytes;
+use core::task::Poll;
 
 /// Selects events of locks.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -52,4 +53,23 @@ pub fn event_page(
 ) -> EventPage {
     let is_meant = |key: &[u8]| query.of.has(key) && sight.has(key);
     machine.event_page(zone, query.after, query.limit, is_meant)
+}
+
+impl Reader<'_> {
+    /// Continues [`event_page`].
+    pub(crate) fn events(
+        self,
+        query: &EventQuery,
+        progress: &mut Progress,
+        budget: &mut ReadBudget,
+    ) -> Poll<EventPage> {
+        let is_meant = |key: &[u8]| query.of.has(key) && self.sight.has(key);
+        let passes = match &query.of {
+            Scope::Lock(_) => 1,
+            Scope::Locks { selector, .. } => 1 + terms(selector.as_ref()) + self.sight.patterns(),
+        };
+        let begin = || EventSearch::new(self.machine, self.zone, query.after, query.limit);
+        let search = progress.events.get_or_insert_with(begin);
+        search.resume(self.machine, (&is_meant, passes), budget)
+    }
 }

@@ -9,10 +9,11 @@ use crate::pairs::RawPair;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
-use core::cmp::Ordering;
 use core::fmt;
 
 const ROUND_ROBIN: &str = "round-robin(";
+/// Ends a key or a value in a rank. It sorts before all that could continue them, also `00 ff`.
+const END: [u8; 2] = [0, 0];
 
 /// An order of keys. No two keys are equal in it: if the chosen order does not decide, the order of
 /// keys does. `Display` writes the text that it was parsed from.
@@ -119,30 +120,40 @@ impl Order {
         }
     }
 
-    /// Compares two keys by their canonical bytes.
-    pub(crate) fn compare(&self, a: &[u8], b: &[u8]) -> Ordering {
-        let asked = match &self.by {
-            SortBy::Pairs(names) => {
-                let mut each = names.iter().map(|named| named.compare(a, b));
-                each.find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
-            }
-            SortBy::Random(seed) => hash64_after(*seed, a).cmp(&hash64_after(*seed, b)),
-            SortBy::RoundRobin(last) => (a <= last.as_bytes()).cmp(&(b <= last.as_bytes())),
-            SortBy::Waiting(_) => Ordering::Equal,
-        };
-        asked.then_with(|| a.cmp(b))
+    /// How often [`Self::write_rank`] reads a key.
+    pub(super) fn passes(&self) -> usize {
+        match &self.by {
+            SortBy::Pairs(names) => 1 + 2 * names.len(),
+            SortBy::Random(_) | SortBy::RoundRobin(_) | SortBy::Waiting(_) => 2,
+        }
+    }
+
+    /// Appends bytes that sort in this order, for a key whose queue has the length `waiting`. Those
+    /// of one key are never the beginning of those of another, so more may follow.
+    pub(super) fn write_rank(&self, key: &[u8], waiting: u32, rank: &mut Vec<u8>) {
+        match &self.by {
+            SortBy::Pairs(names) => names.iter().for_each(|name| name.write_rank(key, rank)),
+            SortBy::Random(seed) => rank.extend(hash64_after(*seed, key).to_be_bytes()),
+            SortBy::RoundRobin(last) => rank.push((key <= last.as_bytes()).into()),
+            SortBy::Waiting(_) => rank.extend((!waiting).to_be_bytes()),
+        }
+        rank.extend_from_slice(key);
+        rank.extend(END);
     }
 }
 
 impl SortPair {
-    fn compare(&self, a: &[u8], b: &[u8]) -> Ordering {
-        let of = |key| RawPair::named(key, &self.name).map(|pair| (pair.tag, pair.value));
-        match (of(a), of(b)) {
-            (Some(a), Some(b)) if self.is_descending => b.cmp(&a),
-            (Some(a), Some(b)) => a.cmp(&b),
-            (Some(_), None) => Ordering::Less,
-            (None, Some(_)) => Ordering::Greater,
-            (None, None) => Ordering::Equal,
+    fn write_rank(&self, key: &[u8], rank: &mut Vec<u8>) {
+        let Some(pair) = RawPair::named(key, &self.name) else {
+            return rank.push(1);
+        };
+        rank.push(0);
+        let first = rank.len();
+        rank.push(pair.tag);
+        rank.extend_from_slice(pair.value);
+        rank.extend(END);
+        if self.is_descending {
+            rank.iter_mut().skip(first).for_each(|byte| *byte = !*byte);
         }
     }
 }

@@ -1,17 +1,18 @@
 //! Lists sessions and waiting claims.
-//!
-//! Sessions and tickets have no order to choose. Each page walks all of them.
 
-use super::{BlockedView, Selector, SessionView, WaitingView, is_selected, page, page_within};
-use crate::config::Reach;
-use crate::ids::{Fence, RequestSeq, SessionId, TicketId, ZoneId};
+use super::selection::{List, Rank};
+use super::{BlockedView, Progress, Reader, Selector, SessionView, WaitingView};
+use super::{is_selected, page, page_within, terms};
+use crate::ids::{Fence, RequestSeq, SessionId, TicketId};
 use crate::limits::{HOLDER_BYTES_MAX, KEY_BYTES_MAX, PAGE_MAX, SESSION_WINDOW};
 use crate::machine::answer::{Grant, Refusal};
-use crate::machine::{Found, Machine, identifier};
-use crate::time::ClusterTime;
-use alloc::collections::BinaryHeap;
+use crate::machine::{Found, ReadBudget, identifier};
 use alloc::vec::Vec;
 use bytes::Bytes;
+use core::task::{Poll, ready};
+
+/// Parsing the pairs of an identifier takes as long as reading it this often.
+const PARSE_PASSES: usize = 32;
 
 /// Selects the sessions of a list.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -91,122 +92,261 @@ pub struct SessionContents {
     pub waiting: Vec<WaitingView>,
 }
 
-/// The sessions of a zone that `query` selects, at most its limit and `PAGE_MAX`. A reader with
-/// limited `sight` only gets sessions with a lock that it may see, and only those locks. The
-/// function walks all sessions and needs memory for one page.
-pub fn sessions(
-    machine: &Machine,
-    zone: ZoneId,
-    query: &SessionQuery,
-    sight: &Reach<'_>,
-    now: ClusterTime,
-) -> SessionPage {
-    let limit = query.limit.min(PAGE_MAX);
-    let is_seen = |id| {
-        let is_hidden = |key: &[u8]| !sight.has(key);
-        let seen = || machine.lock_besides(zone, Found::Session(id), is_hidden);
-        sight.has_all() || seen().is_some()
-    };
-    let all = machine.sessions_of(zone);
-    let all = all.filter(|(id, name)| *id > query.after && name.starts_with(&query.prefix));
-    let all = all.filter(|(_, name)| query.selects(name));
-    let first = first(limit + 1, all.map(|(id, _)| id).filter(|id| is_seen(*id)));
-    let views = first.iter();
-    let views = views.filter_map(|id| {
-        let mut view = machine.session_view(zone, *id, now)?;
-        let is_seen = |key: &[u8]| sight.has(key);
+impl Reader<'_> {
+    /// Continues to list the sessions that `query` selects, at most its limit and `PAGE_MAX`. A
+    /// reader with limited sight only gets sessions with a lock that it may see, and only those locks.
+    pub(crate) fn sessions(
+        self,
+        query: &SessionQuery,
+        progress: &mut Progress,
+        budget: &mut ReadBudget,
+    ) -> Poll<SessionPage> {
+        let mut list = Sessions {
+            reader: self,
+            query,
+            grant: progress.grant,
+        };
+        let page = progress.by_session.resume(&mut list, budget);
+        progress.grant = list.grant;
+        page.map(|page| SessionPage {
+            sessions: page.rows,
+            more: page.more,
+        })
+    }
+
+    /// Continues to list the waiting claims that `query` selects, at most its limit and `PAGE_MAX`. A
+    /// claim is left out if the reader may not see all of its locks.
+    pub(crate) fn waiting(
+        self,
+        query: &TicketQuery,
+        progress: &mut Progress,
+        budget: &mut ReadBudget,
+    ) -> Poll<TicketPage> {
+        let mut list = Tickets {
+            reader: self,
+            query,
+        };
+        let page = progress.by_number.resume(&mut list, budget);
+        page.map(|page| TicketPage {
+            claims: page.rows,
+            more: page.more,
+        })
+    }
+
+    /// The content of one session, with its grants after the fence `after`, or the reason why there
+    /// is no such session. If that grant has ended, the start of the page is searched in slices.
+    pub(crate) fn session_contents(
+        self,
+        (id, after): (SessionId, Fence),
+        progress: &mut Progress,
+        budget: &mut ReadBudget,
+    ) -> Poll<Result<SessionContents, Refusal>> {
+        let (machine, zone, now) = (self.machine, self.zone, self.now);
+        let next = machine.next_seq(zone, id)?;
+        let (_, last) = progress.grant.get_or_insert((id, after));
+        let grants = machine.keys_held_in((zone, id), *last);
+        for (fence, _) in grants.take_while(|(fence, _)| *fence <= after) {
+            *last = fence;
+            budget.count_record();
+            ready!(budget.poll());
+        }
+        let session = machine.session_view(zone, id, now);
+        let session = session.ok_or(Refusal::SessionGone)?;
+        let grants = machine.grants_in((zone, id), *last, now);
+        let (grants, more) = page(PAGE_MAX, grants, len_of_grant, budget);
+        let is_first = after == Fence::default();
+        let waiting = machine.waiting_in(zone, id, now).take_while(|_| is_first);
+        // Later pages do not repeat the waiting claims, so this page has room for as many as a session
+        // can have.
+        let window = usize::try_from(SESSION_WINDOW).unwrap_or(PAGE_MAX);
+        let bytes = window * (KEY_BYTES_MAX + HOLDER_BYTES_MAX);
+        let (waiting, _) = page_within((bytes, PAGE_MAX), waiting, len_of_waiting, budget);
+        Poll::Ready(Ok(SessionContents {
+            session: id,
+            identifier: session.identifier,
+            ttl_ms: session.ttl_ms,
+            remaining_ms: session.remaining_ms,
+            grace_ms: machine.grace_of(zone, id),
+            next,
+            grants,
+            more,
+            waiting,
+        }))
+    }
+
+    /// Whether the reader may see a lock.
+    pub(super) fn sees(self, key: &[u8], budget: &mut ReadBudget) -> bool {
+        budget.count_passes(key, self.sight.patterns());
+        self.sight.has(key)
+    }
+}
+
+struct Sessions<'a> {
+    reader: Reader<'a>,
+    query: &'a SessionQuery,
+    /// The last grant that was searched for a lock that the reader may see.
+    grant: Option<(SessionId, Fence)>,
+}
+
+impl Sessions<'_> {
+    /// Whether a session holds or wants a lock that the reader may see.
+    fn is_seen(&mut self, id: SessionId, budget: &mut ReadBudget) -> Poll<bool> {
+        let (reader, session) = (self.reader, (self.reader.zone, id));
+        let last = self.grant.filter(|(of, _)| *of == id);
+        let (_, last) = last.unwrap_or_default();
+        for (fence, mut keys) in reader.machine.keys_held_in(session, last) {
+            budget.count_record();
+            if keys.any(|key| reader.sees(key, budget)) {
+                return Poll::Ready(true);
+            }
+            self.grant = Some((id, fence));
+            ready!(budget.poll());
+        }
+        let mut wanted = reader.machine.keys_wanted_in(session);
+        Poll::Ready(wanted.any(|key| reader.sees(key, budget)))
+    }
+}
+
+impl<'a> List for Sessions<'a> {
+    type Name = SessionId;
+    type Row = SessionId;
+    type View = SessionView;
+
+    fn limit(&self) -> usize {
+        self.query.limit.min(PAGE_MAX)
+    }
+
+    fn is_in_index_order(&self) -> bool {
+        true
+    }
+
+    fn start(&self) -> Option<Rank> {
+        None
+    }
+
+    fn rows(&self, visited: Option<&SessionId>) -> impl Iterator<Item = SessionId> + use<'a> {
+        let after = visited.copied().unwrap_or(self.query.after);
+        self.reader.machine.sessions_after(self.reader.zone, after)
+    }
+
+    fn name(id: &SessionId) -> SessionId {
+        *id
+    }
+
+    fn find(&self, id: &SessionId) -> Option<SessionId> {
+        Some(*id)
+    }
+
+    fn write_rank(&self, id: &SessionId, rank: &mut Rank, _: &mut ReadBudget) {
+        rank.extend(id.get().to_be_bytes());
+    }
+
+    fn selects(&mut self, id: &SessionId, budget: &mut ReadBudget) -> Poll<bool> {
+        let (reader, query) = (self.reader, self.query);
+        let name = reader.machine.identifier_of(reader.zone, *id);
+        let Some(name) = name.filter(|name| name.starts_with(&query.prefix)) else {
+            return Poll::Ready(false);
+        };
+        if let Some(selector) = &query.selector {
+            budget.count_passes(name, PARSE_PASSES + selector.terms());
+        }
+        if !query.selects(name) {
+            return Poll::Ready(false);
+        }
+        match reader.sight.has_all() {
+            true => Poll::Ready(true),
+            false => self.is_seen(*id, budget),
+        }
+    }
+
+    fn view(&self, id: &SessionId) -> Option<SessionView> {
+        let (machine, zone) = (self.reader.machine, self.reader.zone);
+        let mut view = machine.session_view(zone, *id, self.reader.now)?;
+        let is_seen = |key: &[u8]| self.reader.sight.has(key);
         view.locks.retain(|key| is_seen(key.as_bytes()));
         view.tickets.retain(|ticket| {
             let hidden = machine.lock_besides(zone, Found::Ticket(*ticket), is_seen);
             hidden.is_none()
         });
         Some(view)
-    });
-    let (sessions, more) = page(limit, views, |view| {
+    }
+
+    fn len_of(view: &SessionView) -> usize {
         let keys = view.locks.iter().map(|key| key.as_bytes().len());
         view.identifier.len() + keys.sum::<usize>()
-    });
-    SessionPage { sessions, more }
+    }
 }
 
-/// The content of one session, with its grants after the fence `after`, or the reason why there is
-/// no such session.
-pub fn session_contents(
-    machine: &Machine,
-    (zone, id): (ZoneId, SessionId),
-    after: Fence,
-    now: ClusterTime,
-) -> Result<SessionContents, Refusal> {
-    let next = machine.next_seq(zone, id)?;
-    let session = machine.session_view(zone, id, now);
-    let session = session.ok_or(Refusal::SessionGone)?;
-    let grants = machine.grants_in((zone, id), after, now);
-    let (grants, more) = page(PAGE_MAX, grants, |grant| {
-        let keys = grant.parts.iter().map(|part| part.key.as_bytes().len());
-        grant.holder.len() + keys.sum::<usize>()
-    });
-    let is_first = after == Fence::default();
-    let waiting = machine.waiting_in(zone, id, now).filter(|_| is_first);
-    // Later pages do not repeat the waiting claims, so this page has room for as many as a session
-    // can have.
-    let window = usize::try_from(SESSION_WINDOW).unwrap_or(PAGE_MAX);
-    let bytes = window * (KEY_BYTES_MAX + HOLDER_BYTES_MAX);
-    let (waiting, _) = page_within(bytes, PAGE_MAX, waiting, len_of_waiting);
-    Ok(SessionContents {
-        session: id,
-        identifier: session.identifier,
-        ttl_ms: session.ttl_ms,
-        remaining_ms: session.remaining_ms,
-        grace_ms: machine.grace_of(zone, id),
-        next,
-        grants,
-        more,
-        waiting,
-    })
+struct Tickets<'a> {
+    reader: Reader<'a>,
+    query: &'a TicketQuery,
 }
 
-/// The waiting claims of a zone that `query` selects, at most its limit and `PAGE_MAX`. A claim is
-/// left out if the reader may not see all of its locks. The function walks all waiting claims and
-/// needs memory for one page.
-pub fn waiting(
-    machine: &Machine,
-    zone: ZoneId,
-    query: &TicketQuery,
-    sight: &Reach<'_>,
-    now: ClusterTime,
-) -> TicketPage {
-    let limit = query.limit.min(PAGE_MAX);
-    let is_meant = |key: &[u8]| is_selected(key, &query.prefix, query.selector.as_ref());
-    let is_seen = |id: &TicketId| {
-        let hidden = || machine.lock_besides(zone, Found::Ticket(*id), |key| sight.has(key));
-        sight.has_all() || hidden().is_none()
-    };
-    let all = machine.tickets_of(zone, query.after, is_meant);
-    let first = first(limit + 1, all.filter(is_seen));
-    let views = first.iter();
-    let views = views.filter_map(|id| machine.blocked_view(zone, *id, now));
-    let (claims, more) = page(limit, views, |view| {
+impl<'a> List for Tickets<'a> {
+    type Name = u64;
+    type Row = TicketId;
+    type View = BlockedView;
+
+    fn limit(&self) -> usize {
+        self.query.limit.min(PAGE_MAX)
+    }
+
+    fn is_in_index_order(&self) -> bool {
+        true
+    }
+
+    fn start(&self) -> Option<Rank> {
+        None
+    }
+
+    fn rows(&self, visited: Option<&u64>) -> impl Iterator<Item = TicketId> + use<'a> {
+        let after = visited.map_or(self.query.after, |id| TicketId::new(*id));
+        self.reader.machine.tickets_after(self.reader.zone, after)
+    }
+
+    fn name(id: &TicketId) -> u64 {
+        id.get()
+    }
+
+    fn find(&self, id: &u64) -> Option<TicketId> {
+        let (reader, id) = (self.reader, TicketId::new(*id));
+        reader.machine.keys_of_ticket(reader.zone, id).map(|_| id)
+    }
+
+    fn write_rank(&self, id: &TicketId, rank: &mut Rank, _: &mut ReadBudget) {
+        rank.extend(id.get().to_be_bytes());
+    }
+
+    fn selects(&mut self, id: &TicketId, budget: &mut ReadBudget) -> Poll<bool> {
+        let (reader, selector) = (self.reader, self.query.selector.as_ref());
+        let keys = reader.machine.keys_of_ticket(reader.zone, *id);
+        let (mut is_meant, mut is_seen) = (false, true);
+        for key in keys.into_iter().flatten() {
+            budget.count_passes(key, 1 + terms(selector));
+            is_meant = is_meant || is_selected(key, &self.query.prefix, selector);
+            is_seen = is_seen && reader.sees(key, budget);
+        }
+        Poll::Ready(is_meant && is_seen)
+    }
+
+    fn view(&self, id: &TicketId) -> Option<BlockedView> {
+        let reader = self.reader;
+        reader.machine.blocked_view(reader.zone, *id, reader.now)
+    }
+
+    fn len_of(view: &BlockedView) -> usize {
         let by = view.by.iter();
         let by = by.map(|one| one.key.as_bytes().len() + one.holder.len());
         len_of_waiting(&view.claim) + by.sum::<usize>()
-    });
-    TicketPage { claims, more }
+    }
+}
+
+fn len_of_grant(grant: &Grant) -> usize {
+    let keys = grant.parts.iter().map(|part| part.key.as_bytes().len());
+    grant.holder.len() + keys.sum::<usize>()
 }
 
 fn len_of_waiting(view: &WaitingView) -> usize {
     let keys = view.parts.iter().map(|part| part.key.as_bytes().len());
     view.waiter.holder.len() + keys.sum::<usize>()
-}
-
-/// The `limit` smallest items, in order.
-fn first<T: Ord>(limit: usize, all: impl Iterator<Item = T>) -> Vec<T> {
-    // The greatest is on top, and is removed when a smaller one arrives.
-    let mut first = BinaryHeap::with_capacity(limit + 1);
-    for one in all {
-        first.push(one);
-        if first.len() > limit {
-            first.pop();
-        }
-    }
-    first.into_sorted_vec()
 }

@@ -13,6 +13,30 @@ use alloc::vec;
 use bytes::Bytes;
 use core::time::Duration;
 
+mod slices;
+
+fn sessions(
+    machine: &Machine,
+    zone: ZoneId,
+    query: &SessionQuery,
+    sight: &Reach<'_>,
+    now: ClusterTime,
+) -> SessionPage {
+    let reader = Reader::new(machine, zone, sight, now);
+    Progress::at_once(|progress, budget| reader.sessions(query, progress, budget))
+}
+
+fn waiting(
+    machine: &Machine,
+    zone: ZoneId,
+    query: &TicketQuery,
+    sight: &Reach<'_>,
+    now: ClusterTime,
+) -> TicketPage {
+    let reader = Reader::new(machine, zone, sight, now);
+    Progress::at_once(|progress, budget| reader.waiting(query, progress, budget))
+}
+
 /// A machine in which these locks are held for ten seconds.
 fn machine(paths: &[&str]) -> Machine {
     let acquires = (1..).zip(paths);
@@ -109,7 +133,11 @@ fn pages_of_a_choice_follow_each_other_in_any_order() {
         let wanted = keys.iter().map(|key| Key::from_text(key).unwrap());
         let meant = |key: &Key| listing.selector.as_ref().unwrap().matches(key.as_bytes());
         let mut wanted: Vec<Key> = wanted.filter(meant).collect();
-        wanted.sort_by(|a, b| listing.order.compare(a.as_bytes(), b.as_bytes()));
+        wanted.sort_by_key(|key| {
+            let mut rank = Vec::new();
+            listing.order.write_rank(key.as_bytes(), 0, &mut rank);
+            rank
+        });
         assert_eq!(seen, wanted, "{order}");
         assert_eq!(seen.len(), 29);
     }
@@ -494,11 +522,8 @@ fn a_session_hears_of_all_that_it_waits_with() {
         &claims.collect::<Vec<_>>(),
     );
     machine.apply(Slot::new(2), &entry, &mut Vec::new());
-    let of = session_contents(
-        &machine,
-        (zone, session),
-        Fence::default(),
-        ClusterTime::ZERO,
-    );
+    let (sight, first) = (Reach::ALL, (session, Fence::default()));
+    let reader = Reader::new(&machine, zone, &sight, ClusterTime::ZERO);
+    let of = Progress::at_once(|progress, budget| reader.session_contents(first, progress, budget));
     assert_eq!(of.unwrap().waiting.len(), 40);
 }

@@ -154,6 +154,8 @@ impl HostKnobs {
             commands: tiny.commands.unwrap_or(queues.commands),
             waiters: tiny.waiters.unwrap_or(queues.waiters),
             reads: tiny.reads.unwrap_or(queues.reads),
+            // Each slice of a search then visits one record.
+            read_work: tiny.reads.map_or(queues.read_work, |_| 1),
         };
         limits
     }

@@ -29,6 +29,11 @@ impl Reach<'_> {
         rules.any(|locks| locks.has(lock) && locks.names(pair))
     }
 
+    /// The most patterns with which [`Self::has`] compares a lock.
+    pub(crate) const fn patterns(&self) -> usize {
+        if self.is_all { 0 } else { self.some.len() }
+    }
+
     /// Whether it includes all locks.
     pub const fn has_all(&self) -> bool {
         self.is_all

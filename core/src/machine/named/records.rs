@@ -1,6 +1,6 @@
-//! The names of the records, and when they become due.
+//! The names of the records, their order in lists, and when they become due.
 
-use super::NamedRecord;
+use super::{NameOrder, NamedRecord};
 use crate::ids::{Fence, ItemId, RequestId, SessionId, TicketId, ZoneId};
 use crate::machine::index::Hasher;
 use crate::machine::limit::Limit;
@@ -11,10 +11,12 @@ use crate::time::ClusterTime;
 
 /// Records that have a text as their name. They never become due.
 macro_rules! named_by_text {
-    ($($record:ident $it:ident by $type:ty: $name:expr;)+) => {$(
+    ($($record:ident $it:ident by $type:ty: $name:expr, order: $order:expr;)+) => {$(
         impl NamedRecord for $record {
             type Name = $type;
             type Due = ();
+
+            const ORDER: Option<NameOrder<$type>> = $order;
 
             fn hash(hasher: Hasher, zone: ZoneId, name: &$type) -> u64 {
                 hasher.hash(zone, name.as_ref())
@@ -31,22 +33,24 @@ macro_rules! named_by_text {
 }
 
 named_by_text! {
-    Lock it by [u8]: &it.key;
-    LockMetadata it by [u8]: &it.key;
-    User it by [u8]: &it.name;
-    Channel it by [u8]: it.key.as_bytes();
-    Limit it by str: &it.name;
-    WorkQueue it by str: &it.name;
-    Cursor it by str: &it.queue;
+    Lock it by [u8]: &it.key, order: Some(Ord::cmp);
+    LockMetadata it by [u8]: &it.key, order: Some(Ord::cmp);
+    User it by [u8]: &it.name, order: None;
+    Channel it by [u8]: it.key.as_bytes(), order: None;
+    Limit it by str: &it.name, order: Some(|a, b| Limit::sort_bytes(a).cmp(Limit::sort_bytes(b)));
+    WorkQueue it by str: &it.name, order: Some(Ord::cmp);
+    Cursor it by str: &it.queue, order: None;
 }
 
 /// Records that have a number as their name while `found` is true, and that become `due`.
 macro_rules! named_by_number {
-    ($($record:ident $it:ident by $field:ident: $name:ty, found: $found:expr, due: $due:expr;)+) => {$(
+    ($($record:ident $it:ident by $field:ident: $name:ty, found: $found:expr, due: $due:expr, order: $order:expr;)+) => {$(
         impl NamedRecord for $record {
             type Name = $name;
             // Two zones may use the same number.
             type Due = (ClusterTime, $name, ZoneId);
+
+            const ORDER: Option<NameOrder<$name>> = $order;
 
             fn hash(hasher: Hasher, zone: ZoneId, name: &$name) -> u64 {
                 hasher.hash(zone, &name.get().to_le_bytes())
@@ -66,10 +70,10 @@ macro_rules! named_by_number {
 }
 
 named_by_number! {
-    Grant it by fence: Fence, found: true, due: it.deadline();
-    Ticket it by id: TicketId, found: true, due: it.deadline;
-    Item it by id: ItemId, found: true, due: it.until;
-    Session it by id: SessionId, found: it.ending.is_none(), due: it.deadline;
+    Grant it by fence: Fence, found: true, due: it.deadline(), order: None;
+    Ticket it by id: TicketId, found: true, due: it.deadline, order: Some(Ord::cmp);
+    Item it by id: ItemId, found: true, due: it.until, order: None;
+    Session it by id: SessionId, found: it.ending.is_none(), due: it.deadline, order: Some(Ord::cmp);
 }
 
 impl NamedRecord for Request {

@@ -102,10 +102,21 @@ impl Grants {
 
     /// The grants of a session, in the order of their fences.
     pub(crate) fn of(&self, session: &Session) -> impl Iterator<Item = Ref<Grant>> {
-        list::members(session.grants, |at| match self.table.at(at).expiry()? {
-            Expiry::Session { beside, .. } => Some(beside.next),
+        self.of_after(session, None)
+    }
+
+    /// The grants of a session after one of them, or all.
+    pub(crate) fn of_after(
+        &self,
+        session: &Session,
+        last: Option<Ref<Grant>>,
+    ) -> impl Iterator<Item = Ref<Grant>> {
+        let first = session.grants;
+        let next = move |at: &Ref<Grant>| match self.table.at(*at).expiry()? {
+            Expiry::Session { beside, .. } => Some(beside.next).filter(|at| Some(*at) != first),
             Expiry::Lease(_) | Expiry::Static { .. } => None,
-        })
+        };
+        successors(last.as_ref().map_or(first, next), next)
     }
 
     /// The session's hold of a lock by a re-entrant grant for which `is_meant` is true.

@@ -18,6 +18,7 @@ use alloc::boxed::Box;
 use alloc::collections::btree_map::{BTreeMap, Range};
 use alloc::vec::Vec;
 use core::cmp::Reverse;
+use core::ops::Bound;
 
 /// The position of a ready channel in one order: a number, and its next item.
 type Rank = (u64, ItemId);
@@ -38,6 +39,8 @@ pub(in crate::machine) struct WorkQueue {
     pub(in crate::machine) zone: ZoneId,
     pub(in crate::machine) name: Box<str>,
     counts: ItemCounts,
+    /// All items, for lists.
+    all: BTreeMap<ItemId, Ref<Item>>,
     /// The items that have not failed, with the time of their push.
     open: BTreeMap<ItemId, ClusterTime>,
     ready: Ready,
@@ -179,6 +182,25 @@ impl Items {
         self.queues.iter().map(|(_, queue)| queue)
     }
 
+    /// The queues of a zone from a name on, in order.
+    pub(crate) fn queues_from<'a>(
+        &'a self,
+        zone: ZoneId,
+        from: Bound<&str>,
+    ) -> impl Iterator<Item = &'a WorkQueue> + use<'a> {
+        self.queues.listed(zone, from).map(|(_, queue)| queue)
+    }
+
+    /// The items of a queue from a number on, in order.
+    pub(crate) fn of<'a>(
+        &'a self,
+        queue: &'a WorkQueue,
+        from: Bound<ItemId>,
+    ) -> impl Iterator<Item = &'a Item> {
+        let all = queue.all.range((from, Bound::Unbounded));
+        all.map(|(_, at)| self.table.at(*at))
+    }
+
     /// The first item of a channel.
     pub(crate) fn first_of(&self, zone: ZoneId, channel: &[u8]) -> Option<Ref<Item>> {
         let channel = self.channels.get(zone, channel)?;
@@ -250,8 +272,15 @@ impl Items {
         let channel = known.unwrap_or_else(add);
         item.channel = self.channels.at(channel).key.clone();
         let at = self.table.insert(item);
-        self.edit(channel, |items| items.enlist(channel, at, false));
+        self.add_to(channel, at);
         at
+    }
+
+    /// Adds an item of the table to all that is derived.
+    fn add_to(&mut self, channel: Ref<Channel>, at: Ref<Item>) {
+        let queue = self.queues.at_mut(self.channels.at(channel).queue);
+        queue.all.insert(self.table.at(at).id, at);
+        self.edit(channel, |items| items.enlist(channel, at, false));
     }
 
     /// Changes an item, except for its number, its channel and the time of its push.
@@ -269,7 +298,9 @@ impl Items {
         self.edit(channel, |items| {
             items.delist(channel, at);
             let queue = items.queues.at_mut(items.channels.at(channel).queue);
-            queue.open.remove(&items.table.remove(at).id);
+            let id = items.table.remove(at).id;
+            queue.all.remove(&id);
+            queue.open.remove(&id);
         });
     }
 
@@ -379,7 +410,7 @@ impl Items {
         let all: Vec<Ref<Item>> = self.table.iter().map(|(at, _)| at).collect();
         for at in all {
             let channel = self.channel_for(at);
-            self.edit(channel, |items| items.enlist(channel, at, false));
+            self.add_to(channel, at);
         }
         let mut cursors = self.cursors.iter();
         let have_queues = cursors.all(|(_, it)| self.queue(it.zone, &it.queue).is_some());
@@ -414,9 +445,10 @@ impl Items {
             let other = again.queue(own.zone, &own.name);
             other.is_some_and(|it| {
                 (it.counts, &it.open, &it.ready) == (own.counts, &own.open, &own.ready)
+                    && it.all == own.all
             })
         });
-        let are_all = self.queues.len() == again.queues.len();
+        let are_all = self.queues.len() == again.queues.len() && self.queues.is_sound(|_| false);
         must(is_same && are_all, "a queue knows its ready channels")
     }
 }

@@ -93,7 +93,9 @@ impl World {
 
     fn limit_seen(&self, name: &str) -> LimitView {
         let limit = self.machine.rules.get(ZoneId::new(0), name).unwrap();
-        self.machine.limit_views(&[limit], Some(name)).remove(0)
+        let views = alloc::vec![LimitView::unused(limit)];
+        let mut count = limit::LimitUse::new(ZoneId::new(0), views, Some(name));
+        ReadBudget::unlimited(|budget| count.resume(&self.machine, budget)).remove(0)
     }
 }
 

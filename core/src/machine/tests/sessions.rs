@@ -170,8 +170,9 @@ fn sessions_are_listed_with_their_contents() {
     let session = world.session(500, "host-4");
     assert_eq!(world.pass(10_000), [Event::SessionExpired { session }]);
 
-    let mut there: Vec<_> = world.machine.sessions_of(zone).collect();
-    there.sort_unstable();
+    let there = world.machine.sessions_after(zone, SessionId::default());
+    let named = |id| (id, world.machine.identifier_of(zone, id).unwrap());
+    let there: Vec<_> = there.map(named).collect();
     let names = names.map(str::as_bytes);
     assert_eq!(there, all.into_iter().zip(names).collect::<Vec<_>>());
     let now = world.machine.stamp();

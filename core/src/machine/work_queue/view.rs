@@ -10,6 +10,7 @@ use crate::pairs::RawPair;
 use crate::time::ClusterTime;
 use alloc::string::{String, ToString};
 use bytes::Bytes;
+use core::ops::Bound;
 
 /// An item of a work queue.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -70,16 +71,49 @@ pub struct QueueView {
 impl QueueView {
     /// The key after which the next page of a list begins.
     pub fn cursor(&self) -> Key {
-        let name = RawPair::text(QUEUE_NAME, self.name.as_bytes());
+        Self::pairs_of(&self.name)
+    }
+
+    /// The pairs of the queue with this name.
+    pub(crate) fn pairs_of(name: &str) -> Key {
+        let name = RawPair::text(QUEUE_NAME, name.as_bytes());
         Key::of_raw([name].into_iter()).unwrap_or_else(|| panic!("a pair makes a key"))
     }
 }
 
 impl Machine {
-    /// The items of a work queue, in no particular order. It walks all items.
-    pub(crate) fn items_in(&self, zone: ZoneId, queue: &str) -> impl Iterator<Item = &Item> {
-        let all = self.items.iter().map(|(_, item)| item);
-        all.filter(move |item| item.zone == zone && item.channel.queue() == queue)
+    /// The items of a work queue from a number on, in order.
+    pub(crate) fn items_from<'a>(
+        &'a self,
+        (zone, queue): (ZoneId, &str),
+        from: Bound<ItemId>,
+    ) -> impl Iterator<Item = &'a Item> + use<'a> {
+        let queue = self.items.queue(zone, queue).into_iter();
+        queue.flat_map(move |queue| self.items.of(queue, from))
+    }
+
+    /// The item with this number.
+    pub(crate) fn item_numbered(&self, zone: ZoneId, id: ItemId) -> Option<&Item> {
+        self.items.get(zone, &id)
+    }
+
+    /// The names of the work queues of a zone from one on, in order.
+    pub(crate) fn queue_names<'a>(
+        &'a self,
+        zone: ZoneId,
+        from: Bound<&str>,
+    ) -> impl Iterator<Item = &'a str> + use<'a> {
+        self.items.queues_from(zone, from).map(|queue| &*queue.name)
+    }
+
+    /// The work queue with this name, with times counted from `now`.
+    pub(crate) fn work_queue(
+        &self,
+        zone: ZoneId,
+        name: &str,
+        now: ClusterTime,
+    ) -> Option<QueueView> {
+        Some(self.queue_view(self.items.queue(zone, name)?, now))
     }
 
     /// Describes an item, with times counted from `now`.

@@ -42,3 +42,19 @@ fn each_try_has_twice_the_time_until_one_is_answered() {
     reads.answered(5, (Slot::new(1), ClusterTime::ZERO), at(751));
     assert_eq!(reads.patience, FORWARD_RETRY);
 }
+
+#[test]
+fn zones_take_turns_and_so_do_the_connections_of_a_zone() {
+    let mut turns = turns::Turns::default();
+    let all = [(1, 1), (1, 1), (1, 1), (1, 2), (1, 2), (2, 1), (2, 1)];
+    for (request, (zone, conn)) in (0..).zip(all) {
+        turns.insert(Tag { conn, request }, ZoneId::new(zone), false);
+    }
+    let order = core::iter::from_fn(|| {
+        let tag = turns.advance()?;
+        turns.remove(tag, ZoneId::new(all[tag.request as usize].0));
+        turns.pass();
+        Some(tag.request)
+    });
+    assert_eq!(order.collect::<Vec<_>>(), [0, 5, 3, 6, 1, 4, 2]);
+}

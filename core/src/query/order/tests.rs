@@ -8,7 +8,11 @@ fn sorted(order: &str, keys: &[&str]) -> Vec<String> {
         .iter()
         .map(|key| Key::from_text(key).unwrap())
         .collect();
-    keys.sort_by(|a, b| order.compare(a.as_bytes(), b.as_bytes()));
+    keys.sort_by_key(|key| {
+        let mut rank = Vec::new();
+        order.write_rank(key.as_bytes(), 0, &mut rank);
+        rank
+    });
     keys.iter().map(ToString::to_string).collect()
 }
 

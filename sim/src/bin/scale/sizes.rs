@@ -44,7 +44,7 @@ fn held(count: u64) -> Log {
     log
 }
 
-/// The time for the first page of a list. The node does nothing else meanwhile.
+/// The time for the first page of a list.
 fn listed_ms(count: u64) -> f64 {
     let log = held(count);
     let listing = Listing {

@@ -1,0 +1,146 @@
+//! Counts the use of limits over all values, in slices.
+//!
+//! The pairs of a key are sorted by name. So the counters of a limit are neighbours in the order of
+//! keys, unless a name in its group sorts before `_limit`.
+
+use super::{Limit, LimitView};
+use crate::ids::ZoneId;
+use crate::machine::key::{KeyKind, LIMIT_NAME, PAIR_PREFIX, QUEUE_NAME, path_prefix, text_in};
+use crate::machine::state::Lock;
+use crate::machine::{Machine, ReadBudget, u64_of};
+use crate::pairs::RawPair;
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::ops::Bound::{self, Excluded, Included};
+use core::task::{Poll, ready};
+
+/// How often a key is read to find the limits that apply to it, roughly.
+const APPLYING_PASSES: usize = 16;
+
+/// Some limits, and the locks that are still to be counted for them.
+#[derive(Debug)]
+pub(crate) struct LimitUse {
+    zone: ZoneId,
+    views: Vec<LimitView>,
+    /// The position of each limit in `views`.
+    positions: BTreeMap<String, usize>,
+    /// The limit whose uncounted grants are searched too.
+    named: Option<String>,
+    /// Ranges of keys, each without its end.
+    ranges: Vec<(Bound<Vec<u8>>, Vec<u8>)>,
+}
+
+/// The first bytes after all keys that begin with `prefix`, whose last byte is below ff.
+fn end_of(prefix: &[u8]) -> Vec<u8> {
+    let mut end = prefix.to_vec();
+    end.last_mut().into_iter().for_each(|last| *last += 1);
+    end
+}
+
+impl LimitUse {
+    /// Begins to count for limits whose views are unused.
+    pub(crate) fn new(zone: ZoneId, mut views: Vec<LimitView>, named: Option<&str>) -> Self {
+        let named = views.iter_mut().find(|view| Some(&*view.name) == named);
+        let named = named.map(|view| {
+            view.uncounted = Some(0);
+            view.name.clone()
+        });
+        // Paths and pairs that are locked by themselves have nothing to do with limits.
+        let (pairs, paths) = (PAIR_PREFIX.as_bytes(), path_prefix(""));
+        let mut ranges = Vec::from([(Vec::new(), pairs.to_vec())]);
+        if named.is_some() {
+            ranges.push((end_of(pairs), paths.to_vec()));
+            ranges.push((end_of(&paths), end_of(QUEUE_NAME.as_bytes())));
+        } else {
+            ranges.push((end_of(pairs), LIMIT_NAME.into()));
+            ranges.extend(views.iter().map(|view| {
+                let mut prefix = Vec::new();
+                RawPair::text(LIMIT_NAME, view.name.as_bytes()).write(&mut prefix);
+                let end = end_of(&prefix);
+                (prefix, end)
+            }));
+        }
+        let ranges = ranges.into_iter().filter(|_| !views.is_empty());
+        let ranges = ranges.map(|(first, end)| (Included(first), end)).collect();
+        let positions = views.iter().map(|view| view.name.clone()).zip(0..);
+        Self {
+            zone,
+            positions: positions.collect(),
+            views,
+            named,
+            ranges,
+        }
+    }
+
+    /// Continues to count, and returns the limits at the end.
+    pub(crate) fn resume(
+        &mut self,
+        machine: &Machine,
+        budget: &mut ReadBudget,
+    ) -> Poll<Vec<LimitView>> {
+        let named = self.named.as_ref();
+        let named = named.and_then(|name| machine.rules.get(self.zone, name));
+        while let Some((from, end)) = self.ranges.pop() {
+            budget.count_record();
+            let from = from.as_ref().map(Vec::as_slice);
+            for (at, lock) in machine.locks.listed(self.zone, from) {
+                if *lock.key >= *end {
+                    break;
+                }
+                budget.count_record();
+                budget.count_passes(&lock.key, 2);
+                match (KeyKind::of(&lock.key), named) {
+                    (KeyKind::Counter, _) => {
+                        let view = self.view_mut(text_in(&lock.key, LIMIT_NAME));
+                        view.into_iter().for_each(|view| machine.add_use(view, at));
+                    }
+                    (KeyKind::Limited | KeyKind::Channel, Some(limit)) => {
+                        let more = u64_of(machine.uncounted(limit, lock, budget));
+                        if let Some(view) = self.view_mut(&limit.name) {
+                            view.uncounted = view.uncounted.map(|sum| sum + more);
+                        }
+                    }
+                    (KeyKind::Limited | KeyKind::Channel, None)
+                    | (KeyKind::Plain | KeyKind::Workers, _) => {}
+                }
+                if budget.poll().is_pending() {
+                    self.ranges.push((Excluded(lock.key.to_vec()), end));
+                    return Poll::Pending;
+                }
+            }
+            if !self.ranges.is_empty() {
+                ready!(budget.poll());
+            }
+        }
+        Poll::Ready(core::mem::take(&mut self.views))
+    }
+
+    fn view_mut(&mut self, limit: &str) -> Option<&mut LimitView> {
+        self.views.get_mut(*self.positions.get(limit)?)
+    }
+}
+
+impl Machine {
+    /// The holders of the pairs of a claim that a limit would count today, and does not.
+    fn uncounted(&self, limit: &Limit, pairs: &Lock, budget: &mut ReadBudget) -> usize {
+        if !limit.group.applies_to(&pairs.key) {
+            return 0;
+        }
+        budget.count_passes(&pairs.key, APPLYING_PASSES);
+        let applying = self.rules.applying(limit.zone, &pairs.key);
+        let mut counting = applying.iter().flatten().filter(|it| !it.is_replaced);
+        let Some(own) = counting.find(|it| it.limit.name == limit.name) else {
+            return 0;
+        };
+        let counter = self.locks.named(limit.zone, own.counter.as_bytes());
+        let is_counted = |grant| counter.and_then(|lock| self.grants.packed_mode_of(grant, lock));
+        let holders = self
+            .grants
+            .holders(pairs)
+            .inspect(|_| budget.count_record());
+        let alive = holders.filter(|(grant, _)| self.is_alive(grant) && !grant.is_lost());
+        let uncounted = alive.filter(|(_, hold)| is_counted(hold.grant).is_none());
+        uncounted.count()
+    }
+}

@@ -1,0 +1,64 @@
+//! Counts the work of queries. A unit is about what it takes to read 32 bytes of a key once: some
+//! tens of nanoseconds.
+
+use core::task::Poll;
+
+/// The work of finding a record, in an index or from the one before it.
+const RECORD_WORK: usize = 4;
+/// The work of building and sending a row, without its texts.
+const ROW_WORK: usize = 16;
+
+/// The work that one slice of a query may do. A search asks only after a step, so every slice makes
+/// progress.
+#[derive(Debug)]
+pub(crate) struct ReadBudget {
+    most: usize,
+    spent: usize,
+}
+
+impl ReadBudget {
+    pub(crate) const fn new(most: usize) -> Self {
+        Self { most, spent: 0 }
+    }
+
+    /// Repeats a search without a limit until it has its result.
+    pub(crate) fn unlimited<T>(mut search: impl FnMut(&mut Self) -> Poll<T>) -> T {
+        loop {
+            if let Poll::Ready(result) = search(&mut Self::new(usize::MAX)) {
+                return result;
+            }
+        }
+    }
+
+    pub(crate) const fn spent(&self) -> usize {
+        self.spent
+    }
+
+    /// `Pending` if the slice must end.
+    pub(crate) const fn poll(&self) -> Poll<()> {
+        if self.spent < self.most {
+            Poll::Ready(())
+        } else {
+            Poll::Pending
+        }
+    }
+
+    pub(crate) const fn count(&mut self, work: usize) {
+        self.spent = self.spent.saturating_add(work);
+    }
+
+    /// Counts a step to a record.
+    pub(crate) const fn count_record(&mut self) {
+        self.count(RECORD_WORK);
+    }
+
+    /// Counts that these bytes are read several times, such as once for each term of a selector.
+    pub(crate) const fn count_passes(&mut self, bytes: &[u8], passes: usize) {
+        self.count((1 + bytes.len() / 32) * passes);
+    }
+
+    /// Counts a row of an answer with texts of this length.
+    pub(crate) const fn count_row(&mut self, len: usize) {
+        self.count(ROW_WORK + len / 16);
+    }
+}

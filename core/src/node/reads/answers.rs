@@ -1,0 +1,179 @@
+//! Builds the answer to a query, as far as its reader may see.
+
+use super::backlog::ReadyQuery;
+use crate::config::{Identity, Reach};
+use crate::ids::ZoneId;
+use crate::limits::{DEADLOCK_VISITS_MAX, PACE_LOOKS_MAX};
+use crate::machine::ReadBudget;
+use crate::machine::answer::Refusal;
+use crate::machine::command::Command;
+use crate::node::Node;
+use crate::node::input::{Query, Verify};
+use crate::node::output::{Failure, Reply};
+use crate::node::rights::{leave_out, leave_out_others};
+use crate::query::{self, DryRun, Progress, Reader, SessionContents};
+use crate::time::ClusterTime;
+use alloc::boxed::Box;
+use core::task::{Poll, ready};
+
+/// The work of any slice: its turn, the check of its rights, and a small reply.
+const SLICE_WORK: usize = 32;
+/// The work of copying a large configuration.
+const CONFIG_WORK: usize = 1024;
+/// The work of computing a token.
+const TOKEN_WORK: usize = 16;
+
+impl Node {
+    /// Does one slice of a query.
+    pub(super) fn resume_query(
+        &self,
+        ready: &mut ReadyQuery,
+        budget: &mut ReadBudget,
+    ) -> Poll<Reply> {
+        budget.count(SLICE_WORK);
+        let (identity, zone) = (&ready.by.0, ready.by.1);
+        let sight = match self.sight_for_query((identity, zone), &ready.query) {
+            Ok(sight) => sight,
+            Err(why) => return Poll::Ready(Reply::Failed(why)),
+        };
+        // The reader may have lost the right to see what the search has found.
+        let change = self.machine.shared().mark().change;
+        ready.progress.take_if(|(under, _)| *under != change);
+        let (_, progress) = ready
+            .progress
+            .get_or_insert_with(|| (change, Box::default()));
+        let reader = Reader {
+            machine: &self.machine,
+            zone,
+            sight: &sight,
+            now: ready.stamp.max(self.machine.stamp()),
+        };
+        self.answer_query((identity, reader), &ready.query, progress, budget)
+    }
+
+    fn answer_query(
+        &self,
+        (identity, reader): (&Identity, Reader<'_>),
+        query: &Query,
+        progress: &mut Progress,
+        budget: &mut ReadBudget,
+    ) -> Poll<Reply> {
+        let (zone, sight) = (reader.zone, reader.sight);
+        let (slot, stamp) = (self.machine.applied(), reader.now);
+        Poll::Ready(match query {
+            Query::Config => self.config_reply(stamp, budget),
+            Query::Snapshot => self.backup(),
+            Query::Inspect { key } => {
+                let mut view = query::inspect(&self.machine, zone, key, stamp);
+                budget.count_row(query::len_of_lock(&view));
+                leave_out(&mut view, sight);
+                Reply::Lock { view, slot, stamp }
+            }
+            Query::Verify(verify) => {
+                budget.count_row(verify.key.as_bytes().len());
+                self.verify((zone, sight), verify, stamp)
+            }
+            Query::Position { ticket } => {
+                budget.count(PACE_LOOKS_MAX / 4);
+                let place = self.machine.position_view(zone, *ticket, stamp);
+                let place = place.filter(|_| !self.hides((identity, zone), *ticket));
+                Reply::Position { place, slot, stamp }
+            }
+            Query::Explain(command) => self.foresee(command, reader, budget),
+            Query::Sessions(query) => {
+                let page = ready!(reader.sessions(query, progress, budget));
+                Reply::Sessions { page, slot }
+            }
+            Query::SessionContents { session, after } => {
+                let contents =
+                    ready!(reader.session_contents((*session, *after), progress, budget));
+                self.contents_reply(contents, budget)
+            }
+            Query::Waiting(query) => {
+                let page = ready!(reader.waiting(query, progress, budget));
+                Reply::Waiting { page, slot }
+            }
+            Query::Limits(query) => {
+                let page = ready!(reader.limits(query, progress, budget));
+                Reply::Limits { page, slot, stamp }
+            }
+            Query::Items(query) => {
+                let page = ready!(reader.items(query, progress, budget));
+                Reply::Items { page, slot, stamp }
+            }
+            Query::Queues(paging) => {
+                let page = ready!(reader.queues(paging, progress, budget));
+                Reply::Queues { page, slot, stamp }
+            }
+            Query::Events(query) => {
+                let page = ready!(reader.events(query, progress, budget));
+                Reply::Events { page, slot, stamp }
+            }
+            Query::List(listing) => {
+                let mut page = ready!(reader.locks(listing, progress, budget));
+                for view in &mut page.locks {
+                    leave_out(view, sight);
+                }
+                Reply::Locks { page, slot, stamp }
+            }
+        })
+    }
+
+    fn config_reply(&self, stamp: ClusterTime, budget: &mut ReadBudget) -> Reply {
+        budget.count(CONFIG_WORK);
+        Reply::Config {
+            shared: self.machine.shared().clone(),
+            slot: self.machine.applied(),
+            stamp,
+            used: self.machine.used(),
+        }
+    }
+
+    fn contents_reply(
+        &self,
+        contents: Result<SessionContents, Refusal>,
+        budget: &mut ReadBudget,
+    ) -> Reply {
+        let grants = contents.iter().flat_map(|of| &of.grants);
+        let grants = grants.inspect(|_| budget.count(TOKEN_WORK));
+        Reply::SessionContents {
+            tokens: grants.map(|grant| self.proofs.of_grant(grant)).collect(),
+            contents,
+            slot: self.machine.applied(),
+        }
+    }
+
+    fn verify(
+        &self,
+        (zone, sight): (ZoneId, &Reach<'_>),
+        verify: &Verify,
+        stamp: ClusterTime,
+    ) -> Reply {
+        let (key, fence) = (&verify.key, verify.fence);
+        if !self.proofs.is_token_right(&self.machine, zone, verify) {
+            return Reply::Failed(Failure::BadProof);
+        }
+        let mut verdict = query::verify(&self.machine, zone, key, fence, stamp);
+        if let Some(held) = &mut verdict.held {
+            held.others.retain(|key| sight.has(key.as_bytes()));
+        }
+        Reply::Verdict {
+            verdict,
+            slot: self.machine.applied(),
+            stamp,
+        }
+    }
+
+    fn foresee(&self, command: &Command, reader: Reader<'_>, budget: &mut ReadBudget) -> Reply {
+        budget.count(DEADLOCK_VISITS_MAX);
+        let mut outcome = self.machine.dry_run(command);
+        if let DryRun::Fail(refusal) = &mut outcome {
+            leave_out_others(refusal, reader.sight);
+        }
+        Reply::DryRun {
+            outcome,
+            slot: self.machine.applied(),
+            stamp: reader.now,
+        }
+    }
+}

@@ -1,0 +1,199 @@
+//! The queries that this server's state can answer, until a round has time for them and their
+//! connection has room.
+
+use super::turns::Turns;
+use crate::config::Identity;
+use crate::ids::{ChangeId, Tag, ZoneId};
+use crate::node::input::Query;
+use crate::query::{EventQuery, Progress, Scope};
+use crate::time::ClusterTime;
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, BTreeSet};
+
+/// A class of queries with its own budget in each round, so that it never waits for another one.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Lane {
+    /// Queries about one lock, claim or the configuration.
+    Single,
+    /// Lists. Each gets one slice.
+    Page,
+    /// Queries for which one slice was not enough. A zone finishes one before it begins the next,
+    /// so that few hold memory.
+    Scan,
+}
+
+impl Lane {
+    pub(super) const ALL: [Self; 3] = [Self::Single, Self::Page, Self::Scan];
+
+    const fn of(query: &Query) -> Self {
+        match query {
+            Query::Config
+            | Query::Snapshot
+            | Query::Inspect { .. }
+            | Query::Verify(_)
+            | Query::Position { .. }
+            | Query::Explain(_)
+            | Query::Events(EventQuery {
+                of: Scope::Lock(_), ..
+            }) => Self::Single,
+            Query::List(_)
+            | Query::Events(_)
+            | Query::Sessions(_)
+            | Query::SessionContents { .. }
+            | Query::Waiting(_)
+            | Query::Limits(_)
+            | Query::Items(_)
+            | Query::Queues(_) => Self::Page,
+        }
+    }
+}
+
+/// A query that any state from the present one on may answer.
+#[derive(Debug)]
+pub(super) struct ReadyQuery {
+    pub(super) by: (Identity, ZoneId),
+    pub(super) query: Query,
+    /// The leader's agreed time when it was asked.
+    pub(super) stamp: ClusterTime,
+    /// For a watch: how long it waits if there are no events yet.
+    pub(super) wait_ms: Option<u64>,
+    /// How far its search has come, and under which configuration.
+    pub(super) progress: Option<(ChangeId, Box<Progress>)>,
+}
+
+#[derive(Debug, Default)]
+struct LaneState {
+    turns: Turns,
+    /// The work of all rounds. It wraps around.
+    work: usize,
+    /// That work when this round began.
+    work_before: usize,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Backlog {
+    queries: BTreeMap<Tag, (Lane, Box<ReadyQuery>)>,
+    lanes: [LaneState; 3],
+    /// The connections that have not sent their earlier answers yet.
+    congested: BTreeSet<u64>,
+    /// The number of queries of each connection.
+    counts: BTreeMap<u64, usize>,
+    /// The same, ordered by that number.
+    by_count: BTreeSet<(usize, u64)>,
+}
+
+impl Backlog {
+    pub(super) fn len(&self) -> usize {
+        self.queries.len()
+    }
+
+    /// Whether a query waits only for a budget.
+    pub(super) fn has_ready(&self) -> bool {
+        self.lanes.iter().any(|lane| lane.turns.has_ready())
+    }
+
+    const fn lane_mut(&mut self, lane: Lane) -> &mut LaneState {
+        let [single, page, scan] = &mut self.lanes;
+        match lane {
+            Lane::Single => single,
+            Lane::Page => page,
+            Lane::Scan => scan,
+        }
+    }
+
+    pub(super) fn add(&mut self, tag: Tag, query: ReadyQuery) {
+        self.remove(tag);
+        self.insert(tag, Lane::of(&query.query), Box::new(query));
+    }
+
+    fn insert(&mut self, tag: Tag, lane: Lane, query: Box<ReadyQuery>) {
+        let is_congested = self.congested.contains(&tag.conn);
+        let turns = &mut self.lane_mut(lane).turns;
+        turns.insert(tag, query.by.1, is_congested);
+        self.queries.insert(tag, (lane, query));
+        self.recount(tag.conn, |count| count + 1);
+    }
+
+    pub(super) fn remove(&mut self, tag: Tag) -> Option<Box<ReadyQuery>> {
+        let (lane, query) = self.queries.remove(&tag)?;
+        self.lane_mut(lane).turns.remove(tag, query.by.1);
+        self.recount(tag.conn, |count| count - 1);
+        Some(query)
+    }
+
+    fn recount(&mut self, conn: u64, change: fn(usize) -> usize) {
+        let old = self.counts.remove(&conn).unwrap_or_default();
+        self.by_count.remove(&(old, conn));
+        if change(old) > 0 {
+            self.counts.insert(conn, change(old));
+            self.by_count.insert((change(old), conn));
+        }
+    }
+
+    /// Beyond `most` queries, removes the newest one of the connection with the most. So a client
+    /// that does not read its answers takes no room from others.
+    pub(super) fn remove_excess(&mut self, most: usize) -> Option<Tag> {
+        let &(_, conn) = self.by_count.last().filter(|_| self.len() > most)?;
+        let request = u64::MAX;
+        let (&tag, _) = self.queries.range(..=Tag { conn, request }).next_back()?;
+        self.remove(tag).map(|_| tag)
+    }
+
+    /// Takes the next query of a lane, unless the lane has done `budget` work in this round.
+    /// [`Self::end_turn`] must follow.
+    pub(super) fn begin_turn(
+        &mut self,
+        lane: Lane,
+        budget: usize,
+    ) -> Option<(Tag, Box<ReadyQuery>)> {
+        let state = self.lane_mut(lane);
+        if state.work.wrapping_sub(state.work_before) >= budget {
+            return None;
+        }
+        let tag = state.turns.advance()?;
+        Some((tag, self.remove(tag)?))
+    }
+
+    /// Counts the work of a turn, and takes its query back if that is `unfinished`.
+    pub(super) fn end_turn(
+        &mut self,
+        lane: Lane,
+        work: usize,
+        unfinished: Option<(Tag, Box<ReadyQuery>)>,
+    ) {
+        let state = self.lane_mut(lane);
+        state.work = state.work.wrapping_add(work);
+        if lane != Lane::Scan || unfinished.is_none() {
+            state.turns.pass();
+        }
+        if let Some((tag, mut query)) = unfinished {
+            query.progress = query.progress.take().filter(|_| lane == Lane::Scan);
+            self.insert(tag, Lane::Scan, query);
+        }
+    }
+
+    pub(super) fn end_round(&mut self) {
+        for lane in &mut self.lanes {
+            lane.work_before = lane.work;
+        }
+    }
+
+    pub(super) fn set_congested(&mut self, conn: u64, is_congested: bool) {
+        if is_congested {
+            self.congested.insert(conn);
+        } else {
+            self.congested.remove(&conn);
+        }
+        for lane in &mut self.lanes {
+            lane.turns.set_congested(conn, is_congested);
+        }
+    }
+}
+
+#[cfg(test)]
+impl crate::node::Node {
+    /// The work of all rounds, in the order of [`Lane::ALL`].
+    pub(in crate::node) fn read_work(&self) -> [usize; 3] {
+        self.reads.backlog.lanes.each_ref().map(|lane| lane.work)
+    }
+}

@@ -1,0 +1,391 @@
+//! Queries share the budget of a round, and an exhausted budget delays an answer without changing it.
+
+use super::*;
+use crate::ids::{RequestSeq, SessionId, TicketId};
+use crate::machine::command::{Command, Operation, Validity};
+use crate::machine::key::path_prefix;
+use crate::node::input::{Verify, Watch, Watched};
+use crate::query::{
+    EventId, EventQuery, Group, ItemQuery, LimitQuery, Listing, Order, Paging, Scope, Selector,
+    SessionQuery, TicketQuery,
+};
+use alloc::{format, vec};
+
+const IS_LONG: bool = cfg!(feature = "long-tests");
+/// The records of each kind. A search of all takes many times the tiny budget.
+const ROWS: usize = if IS_LONG { 5_000 } else { 400 };
+const TINY: usize = 64;
+/// The most work of a round in each lane: two budgets, and the largest answer of these tests.
+const ROUND_MAX: [usize; 3] = [2 * TINY + 1_024, 2 * TINY + 256, 2 * TINY + 256];
+
+/// A single server with many records of each kind.
+struct Large {
+    world: World,
+    session: SessionId,
+    ticket: TicketId,
+}
+
+fn key(text: &str) -> Key {
+    Key::from_text(text).unwrap()
+}
+
+fn claim(name: &str, life: Life, wait_ms: u64) -> Acquire {
+    let parts = Parts::one(key(name), Mode::Exclusive);
+    Acquire {
+        wait_ms,
+        ..Acquire::of(parts, life)
+    }
+}
+
+fn open_session(identifier: String) -> Ask {
+    Ask::OpenSession {
+        ttl_ms: 3_600_000,
+        identifier: identifier.into(),
+        threads: true,
+        grace_ms: None,
+    }
+}
+
+fn push(queue: &str, n: usize) -> Ask {
+    Ask::Push {
+        channel: key(&format!("{{_queue=\"{queue}\", n={n}u32}}")),
+        data: Bytes::new(),
+        replace: false,
+        delay_ms: 0,
+        priority: 0,
+        attempts: 0,
+        retries_last: false,
+    }
+}
+
+fn set_limit(name: String, group: &str) -> Ask {
+    let (group, max) = (Group::from_text(group).unwrap(), Some(1));
+    Ask::SetLimit { name, group, max }
+}
+
+impl Large {
+    fn new(rows: usize) -> Self {
+        let mut world = World::new(1);
+        world.run(MS * 500);
+        let tag = world.ask(1, Client::None, open_session("owner".into()));
+        let Answer::SessionOpened { session, .. } = *world.answer(tag) else {
+            panic!("no session");
+        };
+        let lease = Life::Lease { ttl_ms: 3_600_000 };
+        world.ask(1, Client::None, set_limit("per-repo".into(), "repo"));
+        world.ask(1, Client::None, Ask::Acquire(claim("busy", lease, 0)));
+        let waits = Ask::Acquire(claim("busy", lease, 3_600_000));
+        let tag = world.ask(1, Client::None, waits.clone());
+        let Answer::Queued { ticket, .. } = *world.answer(tag) else {
+            panic!("no ticket");
+        };
+        for n in 0..rows {
+            let client = Client::Session {
+                id: session,
+                seq: RequestSeq::new(n as u64 + 1),
+                done_through: RequestSeq::new(n as u64),
+            };
+            let held = Ask::Acquire(claim(&format!("held/{n}"), Life::Session, 0));
+            let limited = key(&format!("{{_limits=1u32, repo={n}u32}}"));
+            let others = [
+                Ask::Acquire(claim(&format!("{{n={n}u32}}"), lease, 0)),
+                Ask::Acquire(Acquire::of(Parts::one(limited, Mode::Shared), lease)),
+                open_session(format!("host-{n}")),
+                waits.clone(),
+                push("jobs", n),
+                push(&format!("q{n}"), n),
+                set_limit(format!("l{}", n / 2), &format!("n={}u32", n / 2 + rows)),
+            ];
+            for ask in others {
+                let (_, input) = world.request(Client::None, ask);
+                world.gathered.push_back(input);
+            }
+            world.ask(1, client, held);
+            world.replies.clear();
+        }
+        let machine = world.nodes[&1].view().machine;
+        assert_eq!(machine.locks_len(), 4 * rows + 1);
+        assert_eq!(machine.items_len(), 2 * rows);
+        assert_eq!(machine.limits_len(), rows / 2 + 1);
+        world.audit();
+        Self {
+            world,
+            session,
+            ticket,
+        }
+    }
+
+    fn node(&mut self) -> &mut Node {
+        self.world.nodes.get_mut(&1).unwrap()
+    }
+
+    fn with_budget(mut self, work: usize) -> Self {
+        self.node().limits.queues.read_work = work;
+        self
+    }
+
+    /// A request from a connection.
+    fn request(&mut self, conn: u64, ask: Ask) -> (Tag, Input) {
+        let (tag, Input::Request { request, .. }) = self.world.request(Client::None, ask) else {
+            panic!("it is a request");
+        };
+        let tag = Tag { conn, ..tag };
+        (tag, Input::Request { tag, request })
+    }
+
+    /// One round, with its replies and its work in each lane.
+    fn round(&mut self, inputs: Vec<Input>) -> (Vec<(Tag, Reply)>, [usize; 3]) {
+        if let Some(at) = self.node().reads.wake_at().filter(|_| inputs.is_empty()) {
+            self.world.now = self.world.now.max(at);
+        }
+        let (now, mut out) = (self.world.now, Vec::new());
+        let node = self.node();
+        let before = node.read_work();
+        for input in inputs.into_iter().chain([Input::Tick, Input::Flush]) {
+            node.step(now, input, &mut out);
+        }
+        let work = core::array::from_fn(|lane| node.read_work()[lane] - before[lane]);
+        let mut replies = Vec::new();
+        for output in out {
+            match output {
+                Output::Reply { tag, reply } => replies.push((tag, reply)),
+                // The leader's entries with the time must be decided.
+                Output::Append { number, .. } => {
+                    self.world.step(1, Input::Durable { through: number });
+                }
+                _ => {}
+            }
+        }
+        (replies, work)
+    }
+
+    /// The first `wanted` answers to copies of a request that come at once, and the work of each
+    /// round. Then the client disconnects.
+    fn answers(
+        &mut self,
+        ask: &Ask,
+        (copies, wanted): (usize, usize),
+    ) -> (Vec<Reply>, Vec<[usize; 3]>) {
+        let requests = (0..copies).map(|_| self.request(2, ask.clone()));
+        let (tags, mut inputs): (Vec<Tag>, Vec<Input>) = requests.unzip();
+        let (mut replies, mut rounds) = (Vec::new(), Vec::new());
+        while replies.len() < wanted {
+            assert!(rounds.is_empty() || self.node().reads.wake_at().is_some());
+            let (more, work) = self.round(core::mem::take(&mut inputs));
+            replies.extend(more.into_iter().map(|(_, reply)| reply));
+            rounds.push(work);
+        }
+        self.round(tags.into_iter().map(gone).collect());
+        assert_eq!(self.node().reads.backlog_len(), 0);
+        (replies, rounds)
+    }
+
+    /// The query after this one, and whether it must visit all records of a kind. The last has none.
+    fn next_query(&mut self, query: &Query) -> Option<(Query, bool)> {
+        let (limit, selector) = (3, Selector::parse("n = 7u32 or n = 9u32").ok());
+        let paging = |order| Paging {
+            order: Order::parse(order).unwrap(),
+            limit,
+            ..Paging::default()
+        };
+        let (key, session, ticket) = (key("{n=7u32}"), self.session, self.ticket);
+        #[rustfmt::skip]
+        let next = match query {
+            Query::Config => (Query::Inspect { key }, false),
+            Query::Inspect { .. } => (Query::Verify(Verify { key, fence: Fence::new(1), token: None, bound: None, session: None }), false),
+            Query::Verify(_) => (Query::Position { ticket }, false),
+            Query::Position { .. } => (self.explain_claim(), false),
+            Query::Explain(_) => (sorted_list(), true),
+            Query::List(_) => (Query::Events(EventQuery { of: Scope::Locks { prefix: Bytes::new(), selector }, after: None, limit }), true),
+            Query::Events(_) => (Query::Sessions(SessionQuery { prefix: "host-199".into(), limit, ..SessionQuery::default() }), true),
+            Query::Sessions(_) => (Query::SessionContents { session, after: Fence::new(1 << 60) }, true),
+            Query::SessionContents { .. } => (Query::Waiting(TicketQuery { selector, limit, ..TicketQuery::default() }), true),
+            Query::Waiting(_) => (Query::Limits(LimitQuery { name: Some("per-repo".into()), pairs: None, paging: paging("") }), true),
+            Query::Limits(_) => (Query::Items(ItemQuery { queue: Key::channel("jobs", None).unwrap(), state: None, paging: paging("-n") }), true),
+            Query::Items(_) => (Query::Queues(paging("-_queue")), true),
+            Query::Queues(_) | Query::Snapshot => return None,
+        };
+        Some(next)
+    }
+
+    fn explain_claim(&mut self) -> Query {
+        Query::Explain(Box::new(Command {
+            zone: ZoneId::default(),
+            principal: Bytes::new(),
+            client: Client::None,
+            command_id: self.node().pending.last_command_id(),
+            validity: Validity::ALWAYS,
+            operation: Operation::Acquire(claim("busy", Life::Static, 0)),
+        }))
+    }
+}
+
+fn sorted_list() -> Query {
+    Query::List(Listing {
+        order: Order::parse("-n").unwrap(),
+        limit: 3,
+        ..Listing::default()
+    })
+}
+
+fn inspect() -> Ask {
+    Ask::Stale(Query::Inspect { key: key("busy") })
+}
+
+/// An answer as text, without the times and slots that move while it waits.
+fn timeless(reply: &Reply) -> String {
+    let text = format!("{reply:?}");
+    let is_timeless = |field: &&str| {
+        !["_ms:", "stamp:", "slot:"]
+            .iter()
+            .any(|it| field.contains(it))
+    };
+    text.split_inclusive([',', '{'])
+        .filter(is_timeless)
+        .collect()
+}
+
+#[test]
+fn each_query_keeps_to_the_budget_of_a_round_and_gets_the_same_answer() {
+    let mut large = Large::new(ROWS);
+    let mut next = Some((Query::Config, false));
+    while let Some((query, is_scan)) = next {
+        large = large.with_budget(usize::MAX);
+        let (expected, rounds) = large.answers(&Ask::Stale(query.clone()), (1, 1));
+        assert!(!matches!(expected[0], Reply::Failed(_)), "{expected:?}");
+        assert_eq!(rounds.len(), 1, "{query:?}");
+        large = large.with_budget(TINY);
+        for (is_stale, copies) in [(true, 1), (false, 1), (true, 1_000), (false, 1_000)] {
+            let wanted = if is_scan { copies.min(3) } else { copies };
+            let (replies, rounds) = large.answers(&query.clone().ask(is_stale), (copies, wanted));
+            for work in &rounds {
+                let is_within = work.iter().zip(ROUND_MAX).all(|(work, most)| *work <= most);
+                assert!(is_within, "{work:?} in a round, for {query:?}");
+            }
+            // Work that is not counted would make the rounds too few.
+            let least = wanted * if is_scan { ROWS / TINY } else { 1 } / 2;
+            assert!(rounds.len() >= least, "{} rounds: {query:?}", rounds.len());
+            for reply in [&replies[0], &replies[wanted - 1]] {
+                assert_eq!(timeless(reply), timeless(&expected[0]));
+            }
+            assert!(replies.iter().all(|it| !matches!(it, Reply::Failed(_))));
+        }
+        next = large.next_query(&query);
+    }
+    // A few of these wait for a snapshot, which has slices of its own. The others are refused.
+    let counts = (1_000, 1_000 - limits::BACKUPS_MAX);
+    let (_, rounds) = large.answers(&Ask::Read(Query::Snapshot), counts);
+    assert!(rounds.as_flattened().iter().all(|work| *work <= 2 * TINY));
+}
+
+#[test]
+fn a_page_costs_no_more_in_a_larger_state() {
+    let limit = 100;
+    let paging = Paging {
+        limit,
+        ..Paging::default()
+    };
+    let items = |queue| {
+        let (queue, paging) = (Key::channel(queue, None).unwrap(), paging.clone());
+        let state = None;
+        Query::Items(ItemQuery {
+            queue,
+            state,
+            paging,
+        })
+    };
+    #[rustfmt::skip]
+    let queries = [
+        Query::List(Listing { prefix: path_prefix("held/"), after: Some(key("held/1")), limit, ..Listing::default() }),
+        Query::List(Listing { prefix: path_prefix("none/"), limit, ..Listing::default() }),
+        Query::Sessions(SessionQuery { limit, ..SessionQuery::default() }),
+        Query::Waiting(TicketQuery { limit, ..TicketQuery::default() }),
+        Query::Limits(LimitQuery { name: None, pairs: None, paging: paging.clone() }),
+        Query::Queues(paging.clone()),
+        items("jobs"),
+        items("empty"),
+    ];
+    let costs = |rows| {
+        let mut large = Large::new(rows);
+        queries.clone().map(|query| {
+            let (_, rounds) = large.answers(&Ask::Stale(query), (1, 1));
+            rounds.as_flattened().iter().sum::<usize>()
+        })
+    };
+    let (small, large) = match IS_LONG {
+        true => (costs(1_000), costs(100_000)),
+        false => (costs(300), costs(3_000)),
+    };
+    let is_flat = small
+        .iter()
+        .zip(large)
+        .all(|(small, large)| large <= 2 * small);
+    assert!(is_flat, "{small:?} grew to {large:?}");
+}
+
+#[test]
+fn scans_delay_neither_one_lock_nor_a_plain_page_nor_another_connection() {
+    let mut large = Large::new(ROWS).with_budget(4 * TINY);
+    let scans = (0..1_000).map(|_| large.request(2, Ask::Stale(sorted_list())).1);
+    let scans = scans.collect();
+    large.round(scans);
+    let mut rounds_for = |conn, ask| {
+        let (tag, input) = large.request(conn, ask);
+        let mut inputs = vec![input];
+        let mut rounds = core::iter::repeat_with(|| large.round(core::mem::take(&mut inputs)).0);
+        1 + rounds
+            .position(|replies| replies.iter().any(|(to, _)| *to == tag))
+            .unwrap()
+    };
+    let plain = Query::List(Listing {
+        prefix: path_prefix("held/"),
+        ..Listing::default()
+    });
+    assert_eq!(rounds_for(2, inspect()), 1);
+    assert_eq!(
+        rounds_for(2, Ask::Read(Query::Inspect { key: key("a") })),
+        1
+    );
+    assert!(rounds_for(3, Ask::Stale(plain)) <= 2);
+    // It waits for one scan of the other connection, not for all.
+    assert!(rounds_for(3, Ask::Stale(sorted_list())) < ROWS);
+}
+
+#[test]
+fn a_congested_connection_gets_no_answers_and_takes_no_room_from_others() {
+    let mut large = Large::new(2);
+    large.node().limits.queues.reads = 10;
+    let congestion = |conn, is_congested| Input::Congestion { conn, is_congested };
+    let mut inputs = vec![congestion(2, true), congestion(3, true)];
+    inputs.extend((0..10).map(|_| large.request(2, inspect()).1));
+    assert_eq!(large.round(inputs).0, []);
+    assert_eq!(large.node().reads.wake_at(), None);
+    let [(_, waits), (free, other)] = [3, 4].map(|conn| large.request(conn, inspect()));
+    let (replies, _) = large.round(vec![waits, other]);
+    assert!(matches!(replies[..], [
+        (Tag { conn: 2, .. }, Reply::Failed(Failure::Busy)),
+        (tag, Reply::Lock { .. }),
+    ] if tag == free));
+    large.round(vec![congestion(2, false)]);
+    assert_eq!(large.round(Vec::new()).0.len(), 9);
+}
+
+#[test]
+fn a_watch_searches_past_events_in_slices_and_then_waits() {
+    let mut large = Large::new(ROWS).with_budget(TINY);
+    let what = Watched::Locks(EventQuery {
+        of: Scope::Lock(key("later")),
+        after: Some(EventId::default()),
+        limit: 9,
+    });
+    let wait_ms = 50_000;
+    let (tag, input) = large.request(2, Ask::Watch(Watch { what, wait_ms }));
+    assert_eq!(large.round(vec![input]).0, []);
+    assert_eq!(large.node().watches.len(), 0);
+    while large.node().watches.len() == 0 {
+        assert_eq!(large.round(Vec::new()).0, []);
+    }
+    large.world.ask(1, Client::None, acquire("later", 0));
+    let reply = large.world.reply(tag);
+    assert!(matches!(reply, Some(Reply::Events { page, .. }) if page.transitions.len() == 1));
+}

@@ -1,0 +1,154 @@
+//! Lists locks.
+
+use super::selection::{List, Rank};
+use super::{Listing, LockView, Page, Progress, ROW_BYTES, Reader, is_selected, terms};
+use crate::hash::hash64_after;
+use crate::limits::PAGE_MAX;
+use crate::machine::key::Key;
+use crate::machine::{ReadBudget, StoredLock};
+use alloc::vec::Vec;
+use core::ops::Bound::{Excluded, Included};
+use core::task::Poll;
+
+impl Reader<'_> {
+    /// Continues [`list`](super::list), for the locks that the reader may see.
+    pub(crate) fn locks(
+        self,
+        listing: &Listing,
+        progress: &mut Progress,
+        budget: &mut ReadBudget,
+    ) -> Poll<Page> {
+        let mut list = Locks {
+            reader: self,
+            listing,
+        };
+        let page = progress.by_key.resume(&mut list, budget);
+        page.map(|page| Page {
+            locks: page.rows,
+            more: page.more,
+        })
+    }
+}
+
+struct Locks<'a> {
+    reader: Reader<'a>,
+    listing: &'a Listing,
+}
+
+impl Locks<'_> {
+    /// The length of a lock's queue, if the order depends on it.
+    fn waiting(&self, lock: &StoredLock<'_>) -> u32 {
+        match self.listing.order.is_by_queue_length() {
+            true => lock.waiting(),
+            false => 0,
+        }
+    }
+
+    fn reads_data(&self) -> bool {
+        self.listing.labels.is_some() || self.listing.tolerates.is_some()
+    }
+}
+
+impl<'a> List for Locks<'a> {
+    type Name = Vec<u8>;
+    type Row = StoredLock<'a>;
+    type View = LockView;
+
+    fn limit(&self) -> usize {
+        self.listing.limit.clamp(1, PAGE_MAX)
+    }
+
+    fn is_in_index_order(&self) -> bool {
+        self.listing.order.is_of_keys()
+    }
+
+    fn start(&self) -> Option<Rank> {
+        let (reader, order) = (self.reader, &self.listing.order);
+        let after = self.listing.after.as_ref()?.as_bytes();
+        let waiting = match order.seen() {
+            Some(seen) => seen,
+            None if reader.sight.has(after) => reader.machine.waiting_for(reader.zone, after),
+            None => 0, // where a page ends must not tell how many wait for a lock that the reader may not see
+        };
+        let mut rank = Rank::new();
+        order.write_rank(after, waiting, &mut rank);
+        Some(rank)
+    }
+
+    fn rows(&self, visited: Option<&Vec<u8>>) -> impl Iterator<Item = Self::Row> + use<'a> {
+        let (reader, listing) = (self.reader, self.listing);
+        let prefix: &[u8] = &listing.prefix;
+        let after = listing.after.as_ref().filter(|_| self.is_in_index_order());
+        let after = visited.map(Vec::as_slice).or(after.map(Key::as_bytes));
+        let after = after.filter(|after| *after >= prefix);
+        let from = after.map_or(Included(prefix), Excluded);
+        let needs_data = listing.labels.as_ref().is_some_and(|it| !it.matches(&[]));
+        let locks = reader.machine.stored_from(reader.zone, from, needs_data);
+        locks.take_while(move |lock| lock.key().starts_with(prefix))
+    }
+
+    fn name(lock: &Self::Row) -> Vec<u8> {
+        lock.key().to_vec()
+    }
+
+    fn find(&self, key: &Vec<u8>) -> Option<Self::Row> {
+        let lock = self.reader.machine.stored(self.reader.zone, key);
+        lock.filter(StoredLock::is_known)
+    }
+
+    fn write_rank(&self, lock: &Self::Row, rank: &mut Rank, budget: &mut ReadBudget) {
+        let order = &self.listing.order;
+        budget.count_passes(lock.key(), order.passes());
+        order.write_rank(lock.key(), self.waiting(lock), rank);
+    }
+
+    fn selects(&mut self, lock: &Self::Row, budget: &mut ReadBudget) -> Poll<bool> {
+        let (listing, sight) = (self.listing, self.reader.sight);
+        let (selector, labels) = (listing.selector.as_ref(), listing.labels.as_ref());
+        let tolerates = listing.tolerates.as_ref();
+        budget.count_passes(lock.key(), terms(selector) + sight.patterns());
+        if self.reads_data() {
+            budget.count_passes(lock.labels(), terms(labels));
+            let tolerated = tolerates.map_or(0, |tolerates| tolerates.as_bytes().len());
+            budget.count_passes(lock.taints(), tolerated / 4);
+        }
+        Poll::Ready(
+            sight.has(lock.key())
+                && is_selected(lock.key(), &listing.prefix, selector)
+                && labels.is_none_or(|labels| labels.matches(lock.labels()))
+                && tolerates.is_none_or(|tolerates| tolerates.tolerate(lock.taints()))
+                && lock.is_known(),
+        )
+    }
+
+    fn fingerprint(&self, lock: &Self::Row) -> u64 {
+        let waiting = self.waiting(lock).into();
+        match self.reads_data() {
+            true => hash64_after(hash64_after(waiting, lock.labels()), lock.taints()),
+            false => waiting,
+        }
+    }
+
+    fn view(&self, lock: &Self::Row) -> Option<LockView> {
+        let (reader, key) = (self.reader, Key::copied(lock.key()));
+        Some(reader.machine.lock_view(reader.zone, &key, reader.now))
+    }
+
+    fn len_of(view: &LockView) -> usize {
+        len_of_lock(view)
+    }
+}
+
+/// The size of a lock's texts, with its holders and waiters.
+pub(crate) fn len_of_lock(view: &LockView) -> usize {
+    let holders = view.holders.iter().map(|holder| {
+        let others = holder.others.iter().map(|key| key.as_bytes().len());
+        holder.holder.len() + others.sum::<usize>()
+    });
+    let waiters = view.waiters.iter().map(|waiter| waiter.holder.len());
+    let people = holders.chain(waiters).map(|name| name + ROW_BYTES);
+    let card = view.card.as_ref().map_or(0, |card| {
+        card.value.len() + card.labels.as_bytes().len() + card.taints.as_bytes().len()
+    });
+    view.key.as_bytes().len() + card + people.sum::<usize>()
+}

@@ -1,0 +1,116 @@
+//! The state changes between the slices of a search.
+
+use super::*;
+use crate::machine::Limits;
+use core::task::Poll;
+
+const ZONE: ZoneId = ZoneId::new(0);
+
+/// A machine, and the number of its next command.
+struct Changing(Machine, u64);
+
+impl Changing {
+    fn apply(&mut self, operation: Operation) {
+        self.1 += 1;
+        let commands = [command(self.1, operation)];
+        let entry = Entry::new(EntryKind::Batch, ClusterTime::ZERO, &commands);
+        self.0.apply(Slot::new(self.1), &entry, &mut Vec::new());
+    }
+
+    fn claim(&mut self, path: &str) {
+        let parts = Parts::one(Key::from_path(path).unwrap(), Mode::Exclusive);
+        let claim = Acquire::of(parts, Life::Lease { ttl_ms: 10_000 });
+        let wait_ms = 10_000;
+        self.apply(Operation::Acquire(Acquire { wait_ms, ..claim }));
+    }
+
+    fn release(&mut self, path: &str) {
+        let key = Key::from_path(path).unwrap();
+        let fence = inspect(&self.0, ZONE, &key, ClusterTime::ZERO).holders[0].fence;
+        let all = true;
+        self.apply(Operation::Release { key, fence, all });
+    }
+
+    fn with_claims(limits: Limits, paths: &str) -> Self {
+        let mut state = Self(Machine::with_limits(limits), 0);
+        paths.split(' ').for_each(|path| state.claim(path));
+        state
+    }
+
+    /// Runs a search with one step in each slice, and changes the state after some slices.
+    fn search<T>(
+        &mut self,
+        mut slice: impl FnMut(Reader<'_>, &mut Progress, &mut ReadBudget) -> Poll<T>,
+        (slices, change): (usize, fn(&mut Self)),
+    ) -> T {
+        let (mut progress, sight, mut done) = (Progress::default(), Reach::ALL, 0);
+        loop {
+            let reader = Reader::new(&self.0, ZONE, &sight, ClusterTime::ZERO);
+            if let Poll::Ready(page) = slice(reader, &mut progress, &mut ReadBudget::new(1)) {
+                assert!(done >= slices, "the change came before the end");
+                return page;
+            }
+            done += 1;
+            if done == slices {
+                change(self);
+            }
+        }
+    }
+
+    fn list(&mut self, order: &str, change: (usize, fn(&mut Self))) -> (Vec<String>, bool) {
+        let listing = Listing {
+            order: Order::parse(order).unwrap(),
+            limit: 2,
+            ..Listing::default()
+        };
+        let page = self.search(|it, at, budget| it.locks(&listing, at, budget), change);
+        (names(&page), page.more)
+    }
+}
+
+#[test]
+fn a_page_whose_rows_have_all_gone_continues_with_later_ones() {
+    let mut state = Changing::with_claims(Limits::default(), "a b c d e");
+    let (names, more) = state.list(
+        "",
+        (2, |state| {
+            ["a", "b"].into_iter().for_each(|it| state.release(it))
+        }),
+    );
+    assert_eq!((names.concat(), more), ("cd".into(), true));
+}
+
+/// The next page begins after the last row with the length of its queue that this page shows.
+#[test]
+fn rows_are_in_the_order_of_the_queues_that_they_show() {
+    let mut state = Changing::with_claims(Limits::default(), "a a b c");
+    let (names, more) = state.list(
+        "waiting()",
+        (2, |state| (0..2).for_each(|_| state.claim("b"))),
+    );
+    assert_eq!((names.concat(), more), ("ba".into(), true));
+}
+
+#[test]
+fn a_page_of_events_ends_before_those_that_are_forgotten_meanwhile() {
+    let limits = Limits {
+        history: 4,
+        ..Limits::default()
+    };
+    let mut state = Changing::with_claims(limits, "a b c d");
+    let (prefix, selector) = (Bytes::new(), None);
+    let mut query = EventQuery {
+        of: Scope::Locks { prefix, selector },
+        after: Some(EventId::default()),
+        limit: 9,
+    };
+    let page = state.search(
+        |it, at, budget| it.events(&query, at, budget),
+        (1, |state| {
+            ["e", "f"].into_iter().for_each(|it| state.claim(it))
+        }),
+    );
+    assert_eq!((page.transitions.len(), page.is_cut), (1, false));
+    query.after = Some(page.upto);
+    assert!(event_page(&state.0, ZONE, &query, &Reach::ALL).is_cut);
+}
