@@ -112,6 +112,7 @@ mod undelivered;
 mod user;
 mod verdict;
 mod view;
+mod visits;
 mod wait_for;
 mod wait_queue;
 pub mod work_queue;

@@ -34,6 +34,7 @@ mod room;
 pub mod snapshots;
 mod stamps;
 mod watches;
+mod work;
 
 pub use proof::{Proofs, Second, Secrets};
 
@@ -68,6 +69,7 @@ use readiness::PeerReports;
 use reads::Reads;
 use snapshots::{Restored, Snapshots};
 use watches::Watches;
+use work::Work;
 
 /// One server: consensus, locks and sessions together.
 #[derive(Debug)]
@@ -107,6 +109,7 @@ pub struct Node {
     /// The seed of the machine's hash indexes.
     seed: Seed,
     halted: bool,
+    work: Work,
 }
 
 /// Limits of a server. The simulator makes them tiny.
@@ -290,6 +293,7 @@ impl Node {
             limits: Limits::default(),
             seed,
             halted: false,
+            work: Work::default(),
             config,
             boot,
             now,
@@ -323,11 +327,13 @@ impl Node {
         if self.halted {
             return;
         }
+        let earlier = out.len();
         core::mem::swap(&mut self.out, out);
         self.take(input);
         self.settle();
         self.store_level();
         self.announce();
+        self.work.count_step(self.out.len() - earlier);
         core::mem::swap(&mut self.out, out);
     }
 

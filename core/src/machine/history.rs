@@ -10,6 +10,7 @@ use super::command::{Cause, Command, Mode, Write};
 use super::key::{Key, is_counter};
 use super::state::{Grant, Lock, Ticket};
 use super::table::Ref;
+use super::visits::Visits;
 use crate::ids::{Fence, SessionId, Slot, TicketId, ZoneId};
 use crate::limits::{CLAIM_KEYS_MAX, HISTORY_BYTES_MAX, HISTORY_PAGE_BYTES, PACE_GRANTS};
 use crate::time::ClusterTime;
@@ -176,7 +177,7 @@ pub(crate) struct EventHead {
 }
 
 /// The events of one zone. Adding one allocates memory only when it starts a new page.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub(crate) struct History {
     heads: VecDeque<EventHead>,
     /// The texts, in the same order.
@@ -187,6 +188,7 @@ pub(crate) struct History {
     forgotten: EventId,
     /// The number of recorded events, including forgotten ones.
     noted: u64,
+    visits: Visits,
 }
 
 /// The events of all zones. The zones have equal shares of the room, so none makes another one
@@ -219,6 +221,12 @@ impl Histories {
             since: EventId::end_of(slot),
             noted: 0,
         }
+    }
+
+    /// How often events were recorded or read.
+    pub(super) fn visits(&self) -> u64 {
+        let read = self.of.values().map(|history| history.visits.get());
+        self.noted + read.sum::<u64>()
     }
 
     /// Limits a zone to its share of the room. That is at least two pages, so that not everything
@@ -254,6 +262,7 @@ impl History {
     /// checks at most `looks` events.
     pub(crate) fn pace(&self, key: &[u8], looks: usize) -> Option<(Duration, ClusterTime)> {
         let last = self.heads.iter().rev().take(looks);
+        let last = last.inspect(|_| self.visits.add(1));
         let granted = last.filter(|head| head.what == What::Granted && self.key(head) == key);
         let mut granted = granted.map(|head| head.stamp).take(PACE_GRANTS);
         let newest = granted.next()?;
@@ -272,6 +281,7 @@ impl History {
     }
 
     fn texts(&self, head: &EventHead) -> [&[u8]; 4] {
+        self.visits.add(1);
         let page = self.pages.get(head.page.wrapping_sub(self.page_first));
         let mut rest = page.and_then(|page| page.get(head.at..)).unwrap_or(&[]);
         head.lens.map(|len| {

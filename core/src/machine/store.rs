@@ -19,9 +19,16 @@
 use super::Machine;
 use super::table::Table;
 
-/// Lets a part be read as its main table, and names the tables that snapshots contain.
+/// Lets a part be read as its main table, and names the tables that snapshots contain. Its other
+/// tables follow after a semicolon, so that their visits are counted.
 macro_rules! tables {
-    ($part:ident in $field:ident: $main:ty { $($record:ident in $table:ident),+ }) => {
+    ($part:ident in $field:ident: $main:ty { $($record:ident in $table:ident),+ $(; $($derived:ident),+)? }) => {
+        impl $part {
+            pub(in crate::machine) fn visits(&self) -> u64 {
+                [$(self.$table.visits()),+ $($(, self.$derived.visits())+)?].iter().sum()
+            }
+        }
+
         impl core::ops::Deref for $part {
             type Target = $main;
 

@@ -9,6 +9,7 @@
 //! saved in a side table (rule 37). Pages are never moved, so a growing table never delays the
 //! event loop.
 
+use super::visits::Visits;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::fmt;
@@ -85,6 +86,7 @@ pub(super) struct Table<T> {
     free: Free,
     len: usize,
     sweep: Option<TableSweep<T>>,
+    visits: Visits,
 }
 
 #[derive(Debug)]
@@ -104,6 +106,7 @@ impl<T> Default for Table<T> {
             free: Free::default(),
             len: 0,
             sweep: None,
+            visits: Visits::new(),
         }
     }
 }
@@ -114,8 +117,14 @@ impl<T: Clone> Table<T> {
         self.len
     }
 
+    /// How often slots were read or changed.
+    pub(super) fn visits(&self) -> u64 {
+        self.visits.get()
+    }
+
     /// Returns the record if it exists. For a `Ref` that may be outdated.
     pub(super) fn peek(&self, at: Ref<T>) -> Option<&T> {
+        self.visits.add(1);
         let slot = at.slot();
         let page = self.pages.get(slot / GROUP)?;
         page.get(slot % GROUP)?.as_ref()
@@ -170,6 +179,7 @@ impl<T: Clone> Table<T> {
     /// The records in the first slots. Empty slots cost as much time as used ones.
     pub(super) fn iter_to(&self, slots: usize) -> impl Iterator<Item = (Ref<T>, &T)> {
         let slots = self.pages.iter().flatten().enumerate().take(slots);
+        let slots = slots.inspect(|_| self.visits.add(1));
         slots.filter_map(|(slot, record)| Some((Ref::new(slot), record.as_ref()?)))
     }
 
@@ -192,6 +202,7 @@ impl<T: Clone> Table<T> {
     }
 
     fn slot_mut(&mut self, slot: usize) -> Option<&mut Option<T>> {
+        self.visits.add(1);
         let page = self.pages.get_mut(slot / GROUP)?;
         page.get_mut(slot % GROUP)
     }
@@ -238,6 +249,7 @@ impl<T: Clone> Table<T> {
             return None;
         }
         let page = self.pages.get(sweep.next).map_or(&[][..], |page| page);
+        self.visits.add(GROUP);
         let mut used = 0;
         for (slot, now) in (sweep.next * GROUP..).zip(page) {
             let changed = sweep.old.first_entry().filter(|old| *old.key() == slot);

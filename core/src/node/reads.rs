@@ -82,6 +82,11 @@ impl Reads {
         self.backlog.len()
     }
 
+    /// The work of all queries.
+    pub(super) fn work(&self) -> u64 {
+        self.backlog.work()
+    }
+
     pub(super) fn ask(&mut self, tag: Tag, by: (Identity, ZoneId), query: Query, born: HostTime) {
         self.add(tag, Question::Query(by, query), born);
     }

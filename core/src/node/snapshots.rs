@@ -383,6 +383,8 @@ impl Node {
         self.snapshots.floor = id.slot;
         self.levels.of_snapshot = machine.level();
         let before = core::mem::replace(&mut self.machine, machine);
+        self.work
+            .on_machine_replaced(before.visits(), self.machine.visits());
         self.begin_digests();
         self.out.push(Output::Retire(Retired::new(before)));
         self.hear_applied();

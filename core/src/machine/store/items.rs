@@ -93,7 +93,7 @@ pub(in crate::machine) struct Items {
     bytes: PerZone,
 }
 
-tables!(Items in items: NamedTable<Item> { Item in table, Cursor in cursors });
+tables!(Items in items: NamedTable<Item> { Item in table, Cursor in cursors; channels, queues });
 
 /// The first item of a ready channel, with all that decides the channel's ranks.
 #[derive(Clone, Copy, Eq, PartialEq)]

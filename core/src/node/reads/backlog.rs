@@ -87,6 +87,12 @@ impl Backlog {
         self.queries.len()
     }
 
+    /// The work of all rounds and lanes.
+    pub(super) fn work(&self) -> u64 {
+        let work = |lane: &LaneState| u64::try_from(lane.work).unwrap_or_default();
+        self.lanes.iter().map(work).sum()
+    }
+
     /// Whether a query waits only for a budget.
     pub(super) fn has_ready(&self) -> bool {
         self.lanes.iter().any(|lane| lane.turns.has_ready())

@@ -389,3 +389,14 @@ fn a_watch_searches_past_events_in_slices_and_then_waits() {
     let reply = large.world.reply(tag);
     assert!(matches!(reply, Some(Reply::Events { page, .. }) if page.transitions.len() == 1));
 }
+
+#[test]
+fn the_work_of_a_node_includes_a_loop_that_counts_nothing_itself() {
+    let mut large = Large::new(100);
+    let node = large.node();
+    let (before, digest) = (node.work(), node.machine.digest());
+    let now = (node.machine.applied(), node.machine.stamp());
+    let records = node.machine.older(now) as u64;
+    assert!(records > 400 && node.work() - before >= records);
+    assert_eq!(node.machine.digest(), digest);
+}
