@@ -166,7 +166,7 @@ codes! {
     BUSY = 201 "busy" retryable NotApplied,
     /// No leader or no majority was there in time.
     NO_QUORUM = 202 "no-quorum" retryable NotApplied,
-    /// The request was proposed, and not answered in time. A retry with the same id tells the outcome.
+    /// The request was proposed, and not answered in time, or its server was cut off while it waited. A retry with the same id tells the outcome.
     OUTCOME_UNKNOWN = 203 "outcome-unknown" retryable Unknown,
     /// The token, secret or signature is wrong.
     BAD_PROOF = 204 "bad-proof" lasting NotApplied,

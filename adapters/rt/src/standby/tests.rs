@@ -41,8 +41,9 @@ fn tasks_and_timers_run_while_a_call_hangs_and_the_main_thread_returns() {
 
 #[test]
 fn the_main_future_may_end_on_the_standby_thread() {
-    let ended = block_on(async { hang().await.1 });
-    assert!(ended.expect("the runtime starts").try_recv().is_ok());
+    let ended = block_on(async { Some(hang().await.1) });
+    let told = ended.expect("the runtime starts");
+    assert!(told.is_some_and(|mut told| told.try_recv().is_ok()));
 }
 
 #[test]
