@@ -233,3 +233,6 @@ fn no_room(path: PathBuf, bytes: u64) -> DiskError {
     let error = io::ErrorKind::StorageFull.into();
     DiskError::Full { path, bytes, error }
 }
+
+#[cfg(test)]
+mod tests;

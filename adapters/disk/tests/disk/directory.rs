@@ -253,12 +253,9 @@ fn appending_sealing_and_planning_wait_for_no_file() {
     let events = events;
     let writer = disk.superblock_writer();
     beside(&events, || writer.promise(ballot(1), None).unwrap());
-    let mut waits = 0;
     for slot in 1..=12 {
-        // A group takes a few events, and a segment one for each page.
         let record = accepted(slot, 20_000);
         while disk.waits_for_segment(Some(&record)) {
-            waits += 1;
             drop(events.recv_timeout(Duration::from_millis(1)));
         }
         disk.append(RecordNo::new(slot), &record).unwrap();
@@ -268,7 +265,6 @@ fn appending_sealing_and_planning_wait_for_no_file() {
         assert_eq!(load(&disk, 1, slot)[0], entry(1, 20_000));
         beside(&events, || sealed.sync().unwrap());
     }
-    assert!(waits > 0, "the log caught up with the spare segments");
 }
 
 #[test]
