@@ -171,7 +171,10 @@ impl Got {
 impl World {
     /// A cluster of one server, which leads.
     pub(super) async fn real() -> Self {
-        Self::of_servers(1).await
+        let world = Self::of_servers(1).await;
+        // This is answered after the first entry, which tells the server its level.
+        assert_eq!(world.get("/v1/locks").await.status, StatusCode::OK);
+        world
     }
 
     /// One server of a cluster of `servers`. The others do not run.
