@@ -231,6 +231,11 @@ pub const DEADLOCK_VISITS_MAX: usize = 1000;
 /// Searches of full length for a deadlock in one entry, or a larger number of shorter ones. Claims
 /// that would need another search are proposed again.
 pub const DEADLOCK_SEARCHES_MAX: usize = 64;
+/// Visits of all those searches together, from level 3 on. They take about a millisecond.
+pub const ENTRY_VISITS_MAX: usize = 8 * DEADLOCK_VISITS_MAX;
+/// Channels that the searches for waiting workers pass before the commands of an entry, and again for
+/// them, from level 3 on. They take about a millisecond.
+pub const ENTRY_CHANNELS_MAX: usize = 512;
 /// Zones of one cluster.
 pub const ZONES_MAX: usize = 1024;
 /// The largest capacity of a lock that is shared by permits.
@@ -241,11 +246,12 @@ pub const LOCKS_MAX: usize = 16 << 20;
 pub const TICKETS_MAX: usize = 1 << 20;
 /// Sessions of one zone.
 pub const SESSIONS_MAX: usize = 1 << 20;
-/// Keys that one entry may take from expired holders or give to waiters. The next entry does the
-/// rest first (rule 42).
+/// Keys that one entry may take from expired holders or give to waiters. From level 3 on, its commands
+/// may cause as many again. The next entries do the rest (rule 42).
 pub const EXPIRY_BATCH_MAX: usize = 256;
 /// Keys of expired holders and waiting claims that one entry removes in addition, because they
-/// block its commands. Commands that are blocked by more are proposed again (rule 42).
+/// block its commands; from level 3 on, [`EXPIRY_BATCH_MAX`]. Commands that are blocked by more are
+/// proposed again (rule 42).
 pub const OVERDUE_BATCH_MAX: usize = ENTRY_COMMANDS_MAX;
 /// For how long after a change of leader no ttl ends: 2 T_e.
 pub const GRACE: Duration = Duration::from_millis(300);

@@ -6,8 +6,8 @@
 //!
 //! 1. A leader's start postpones the end of all ttls.
 //! 2. Renewals and keep-alives, judged at the stamp of the previous entry.
-//! 3. The clock moves. Work that earlier entries had no room for comes first, then what is due: at
-//!    most `EXPIRY_BATCH_MAX` keys are freed or granted. The rest is left to the next entries.
+//! 3. The clock moves. What is due and what earlier entries had no room for take turns, zone by zone:
+//!    `EXPIRY_BATCH_MAX` keys are freed or granted. The rest is left to the next entries.
 //! 4. All other commands, in order.
 //!
 //! A session that holds a lock and claims it again would wait for itself, so it is refused
@@ -21,7 +21,7 @@
 //! | `operate`, `dedup`, `plan`, `dry_run` | what a command does, once |
 //! | `hold`, `wait_queue`, `session`, `metadata`, and one file for each further feature | the rules of locks |
 //! | `limit`, `work_queue`, `indirect`, `selector` | limits and work queues, whose locks the server finds |
-//! | `expiry`, `settle`, `budget` | what ends by time, in bounded pieces |
+//! | `expiry`, `left_over`, `turns`, `settle`, `budget` | what ends by time, in bounded pieces |
 //! | `state`, `store` | the records, and the parts that own their tables |
 //! | `view`, `session_list`, `history`, `read_budget` | what queries read, and how their work is counted |
 //! | `snapshot`, `digest`, `audit` | the state as bytes, as a hash, and its invariants |
@@ -41,9 +41,10 @@ use bytes::Bytes;
 use codec::Header;
 use history::Histories;
 use index::Hasher;
+use left_over::LeftOver;
 use level::{Level, Upgrade};
 use snapshot::Schedule;
-use state::{Grace, Lock, Work, Zone};
+use state::{Grace, Lock, Zone};
 use store::{Grants, Items, Locks, Metadata, Queues, Requests, Rules, Sessions, Tickets, Users};
 use table::Ref;
 use work_queue::Workers;
@@ -74,6 +75,7 @@ pub mod identifier;
 mod index;
 mod indirect;
 pub mod key;
+mod left_over;
 pub mod level;
 pub mod limit;
 mod list;
@@ -108,6 +110,7 @@ mod table;
 pub mod tags;
 mod timers;
 mod transfer;
+mod turns;
 mod undelivered;
 mod user;
 mod verdict;
@@ -259,7 +262,7 @@ pub struct Machine {
     shared: Shared,
     zones: BTreeMap<ZoneId, Zone>,
     command_ids: BTreeMap<NodeId, AppliedCommands>,
-    work: VecDeque<Work>,
+    work: LeftOver,
     budget: WorkBudget,
     snapshots: Schedule,
 
@@ -464,9 +467,7 @@ impl Machine {
             EntryKind::Stop => self.turn_epoch(slot, entry, clock),
         }
         self.stamp = clock;
-        self.make_room();
-        self.work_off(events);
-        self.expire(events);
+        self.work_before_commands(slot, events);
         for (origin, header) in later.drain(..) {
             let command_id = header.command_id;
             let answer = match header.decode() {
@@ -488,7 +489,7 @@ impl Machine {
         if !self.work.is_empty() {
             return Some(self.stamp);
         }
-        self.first_due().map(|(due, _)| due.max(self.stamp))
+        Some(self.due_at(self.first_due(None)?).max(self.stamp))
     }
 
     fn turn_epoch(&mut self, slot: Slot, entry: &Entry, clock: ClusterTime) {

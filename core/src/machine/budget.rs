@@ -1,5 +1,5 @@
 //! How much work one entry of the log may do. The next entries do the rest, so that no entry holds
-//! up the server for as long as an election timeout (rule 42).
+//! up the server (rule 42).
 
 /// The work that the present entry may still do.
 #[derive(Clone, Copy, Debug, Default)]
@@ -13,6 +13,15 @@ pub(super) struct WorkBudget {
     /// Channels that searches for waiting workers may pass. They are counted apart from `visits`, so
     /// that they keep no new claim out of the entry.
     channels: usize,
+    /// What is left of the present turn's share, if zones take turns.
+    turn: Option<Share>,
+}
+
+/// The part of a budget that one turn may use.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Share {
+    keys: usize,
+    channels: usize,
 }
 
 impl WorkBudget {
@@ -22,11 +31,40 @@ impl WorkBudget {
             overdue,
             visits,
             channels: visits,
+            turn: None,
         }
     }
 
+    /// The same budget with at most so many overdue keys, visits and channels.
+    pub(super) fn at_most(self, overdue: usize, visits: usize, channels: usize) -> Self {
+        Self {
+            overdue: self.overdue.min(overdue),
+            visits: self.visits.min(visits),
+            channels: self.channels.min(channels),
+            ..self
+        }
+    }
+
+    /// An equal part of what is left for each of `turns`, rounded up.
+    pub(super) const fn share(self, turns: usize) -> Share {
+        Share {
+            keys: self.keys.div_ceil(turns),
+            channels: self.channels.div_ceil(turns),
+        }
+    }
+
+    /// Limits the work to `share`, until [`Self::end_turn`]. The turn has its channels even if an
+    /// earlier one passed more than its own.
+    pub(super) const fn begin_turn(&mut self, share: Share) {
+        self.turn = Some(share);
+    }
+
+    pub(super) const fn end_turn(&mut self) {
+        self.turn = None;
+    }
+
     pub(super) const fn is_used_up(self) -> bool {
-        self.keys == 0
+        self.keys == 0 || matches!(self.turn, Some(Share { keys: 0, .. }))
     }
 
     pub(super) const fn may_search(self) -> bool {
@@ -34,7 +72,10 @@ impl WorkBudget {
     }
 
     pub(super) const fn may_pass_channels(self) -> bool {
-        self.channels > 0
+        match self.turn {
+            Some(share) => share.channels > 0,
+            None => self.channels > 0,
+        }
     }
 
     /// The number of keys of expired claims that may be removed.
@@ -54,6 +95,9 @@ impl WorkBudget {
 
     pub(super) const fn spend(&mut self, keys: usize) {
         self.keys = self.keys.saturating_sub(keys);
+        if let Some(share) = &mut self.turn {
+            share.keys = share.keys.saturating_sub(keys);
+        }
     }
 
     pub(super) const fn spend_overdue(&mut self, keys: usize) {
@@ -62,6 +106,9 @@ impl WorkBudget {
 
     pub(super) const fn spend_channels(&mut self, channels: usize) {
         self.channels = self.channels.saturating_sub(channels);
+        if let Some(share) = &mut self.turn {
+            share.channels = share.channels.saturating_sub(channels);
+        }
     }
 
     pub(super) const fn spend_visits(&mut self, visits: usize) {

@@ -2,10 +2,13 @@
 
 use super::Machine;
 use super::answer::Event;
-use super::state::{Ending, Grant, Request, Session, Ticket, Work};
+use super::state::{Ending, Grant, Request, Session, Ticket};
 use super::table::Ref;
+use super::timers::Timers;
 use super::work_queue::Item;
+use crate::ids::ZoneId;
 use crate::time::ClusterTime;
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 /// A record whose time has ended. If several end at the same time, they are handled in this order.
@@ -19,30 +22,12 @@ pub(super) enum Due {
 }
 
 impl Machine {
-    /// Does the work that earlier entries had no room for, in order. Workers that can't search would
-    /// be deferred again and again, and leave no room for what is due.
-    pub(super) fn work_off(&mut self, events: &mut Vec<Event>) {
+    /// Ends what is due in one zone or in all, as far as the budget allows. The rest stays first in its
+    /// heap and counts as ended for every command. The next entry is due at once for it.
+    pub(super) fn expire(&mut self, zone: Option<ZoneId>, events: &mut Vec<Event>) {
         while !self.budget.is_used_up()
-            && self.budget.may_pass_channels()
-            && let Some(work) = self.work.pop_front()
-        {
-            match work {
-                Work::Session(session) => self.strip(session, events),
-                Work::Queue(queue_at) => {
-                    self.queues.set_in_work(queue_at, false);
-                    self.woken.push_back(self.queues.at(queue_at).lock);
-                    self.wake(false, events);
-                }
-            }
-        }
-    }
-
-    /// Ends what is due, as far as the entry has room. The rest stays first in its heap and counts
-    /// as ended for every command. The next entry is due at once for it.
-    pub(super) fn expire(&mut self, events: &mut Vec<Event>) {
-        while !self.budget.is_used_up()
-            && let Some((due_at, due)) = self.first_due()
-            && due_at <= self.stamp
+            && let Some(due) = self.first_due(zone)
+            && self.is_due(due)
         {
             match due {
                 Due::Session(session) => {
@@ -70,24 +55,52 @@ impl Machine {
         }
     }
 
-    /// The first record that is due, and when.
-    pub(super) fn first_due(&self) -> Option<(ClusterTime, Due)> {
-        let session = self.sessions.next_due().map(|at| {
-            let deadline = self.sessions.at(at).deadline;
-            (self.grace.effective(deadline), Due::Session(at))
-        });
-        let lease = self.grants.next_due().map(|at| {
-            let deadline = self.grants.at(at).deadline();
-            (self.grace.effective(deadline), Due::Lease(at))
-        });
-        let ticket = self.tickets.next_due();
-        let ticket = ticket.map(|at| (self.tickets.at(at).deadline, Due::Ticket(at)));
-        let answer = self.requests.next_due();
-        let answer = answer.map(|at| (self.requests.at(at).forget_at, Due::Answer(at)));
-        let item = self.items.next_due();
-        let item = item.map(|at| (self.items.at(at).until, Due::Item(at)));
-        let all = [session, lease, ticket, answer, item];
+    /// The record that is due first, in one zone or in all.
+    pub(super) fn first_due(&self, zone: Option<ZoneId>) -> Option<Due> {
+        let all = [
+            self.sessions.timers().first(zone).map(Due::Session),
+            self.grants.timers().first(zone).map(Due::Lease),
+            self.tickets.timers().first(zone).map(Due::Ticket),
+            self.requests.timers().first(zone).map(Due::Answer),
+            self.items.timers().first(zone).map(Due::Item),
+        ];
         // For equal times `min_by_key` returns the first.
-        all.into_iter().flatten().min_by_key(|(due_at, _)| *due_at)
+        all.into_iter()
+            .flatten()
+            .min_by_key(|due| self.due_at(*due))
+    }
+
+    /// The zones in which something is due, in order.
+    pub(super) fn zones_due(&self) -> impl Iterator<Item = ZoneId> + use<> {
+        let mut zones = BTreeSet::new();
+        zones.extend(self.zones_due_by(self.sessions.timers(), Due::Session));
+        zones.extend(self.zones_due_by(self.grants.timers(), Due::Lease));
+        zones.extend(self.zones_due_by(self.tickets.timers(), Due::Ticket));
+        zones.extend(self.zones_due_by(self.requests.timers(), Due::Answer));
+        zones.extend(self.zones_due_by(self.items.timers(), Due::Item));
+        zones.into_iter()
+    }
+
+    fn zones_due_by<T>(
+        &self,
+        timers: &Timers<T>,
+        kind: fn(Ref<T>) -> Due,
+    ) -> impl Iterator<Item = ZoneId> {
+        let firsts = timers.firsts().iter();
+        firsts.map_while(move |(zone, at)| self.is_due(kind(*at)).then_some(*zone))
+    }
+
+    pub(super) fn is_due(&self, due: Due) -> bool {
+        self.due_at(due) <= self.stamp
+    }
+
+    pub(super) fn due_at(&self, due: Due) -> ClusterTime {
+        match due {
+            Due::Session(at) => self.grace.effective(self.sessions.at(at).deadline),
+            Due::Lease(at) => self.grace.effective(self.grants.at(at).deadline()),
+            Due::Ticket(at) => self.tickets.at(at).deadline,
+            Due::Answer(at) => self.requests.at(at).forget_at,
+            Due::Item(at) => self.items.at(at).until,
+        }
     }
 }

@@ -141,7 +141,10 @@ impl Machine {
 
     fn raise_level(&mut self, number: u16) {
         match Level::new(number) {
-            Some(level) => self.level = self.level.max(level),
+            Some(level) => {
+                self.level = self.level.max(level);
+                self.regroup_work();
+            }
             None if number > Level::LATEST.get() => self.upgrade.unknown = Some(number),
             None => {}
         }

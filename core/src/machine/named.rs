@@ -78,9 +78,9 @@ impl<T> NamedTable<T> {
         self.index.reserve(records);
     }
 
-    /// The record that is due first.
-    pub(super) fn next_due(&self) -> Option<Ref<T>> {
-        self.timers.first()
+    /// The records that become due.
+    pub(super) const fn timers(&self) -> &Timers<T> {
+        &self.timers
     }
 
     pub(super) const fn hasher(&self) -> Hasher {
@@ -185,12 +185,18 @@ impl<T: NamedRecord> NamedTable<T> {
     /// Starts the record's timer, or moves it after its time has changed.
     pub(super) fn set_timer(&mut self, at: Ref<T>) {
         let table = &self.table;
-        self.timers.set(at, |at| table.at(at).due());
+        if let Some((zone, _)) = table.at(at).name() {
+            self.timers.set(zone, at, |at| table.at(at).due());
+        }
     }
 
     pub(super) fn stop_timer(&mut self, at: Ref<T>) {
         let table = &self.table;
-        self.timers.clear(at, |at| table.at(at).due());
+        if self.timers.has(at)
+            && let Some((zone, _)) = table.at(at).name()
+        {
+            self.timers.clear(zone, at, |at| table.at(at).due());
+        }
     }
 
     /// Builds the indexes after a snapshot was read. Returns whether all names are different.

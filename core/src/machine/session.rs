@@ -146,7 +146,7 @@ impl Machine {
                 return;
             }
             if self.budget.is_used_up() {
-                self.work.push_back(Work::Session(at));
+                self.leave_over(Work::Session(at));
                 return;
             }
             if let Some(grant) = grant {

@@ -18,7 +18,9 @@ use super::level::Level;
 use super::state::{Grant, Lock, Ticket};
 use super::table::Ref;
 use crate::ids::ZoneId;
-use crate::limits::DEADLOCK_SEARCHES_MAX;
+use crate::limits::{
+    DEADLOCK_SEARCHES_MAX, ENTRY_CHANNELS_MAX, ENTRY_VISITS_MAX, EXPIRY_BATCH_MAX,
+};
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -68,7 +70,7 @@ impl Machine {
         if !self.budget.may_search() && command.operation.may_search() {
             return Err(Refusal::Outdated);
         }
-        if !self.is_behind() {
+        if !self.is_behind_in(command.zone) {
             return Ok(());
         }
         let mut keys = command.operation.judged_by();
@@ -77,7 +79,7 @@ impl Machine {
         keys.extend(counters.iter().flatten().map(|counter| &counter.key));
         for key in &keys {
             if let Some(lock) = self.locks.named(command.zone, key.as_bytes())
-                && self.is_behind()
+                && self.is_behind_in(command.zone)
             {
                 self.sweep(lock, events);
             }
@@ -87,7 +89,7 @@ impl Machine {
             lock.is_some_and(|at| self.is_kept_by_the_dead(self.locks.at(at)))
         };
         let is_blocked = || keys.iter().any(is_kept) && may_be_free(&self.dry_run(command));
-        if self.is_behind() && (self.is_full_for(command) || is_blocked()) {
+        if self.is_behind_in(command.zone) && (self.is_full_for(command) || is_blocked()) {
             return Err(Refusal::Outdated);
         }
         Ok(())
@@ -104,6 +106,10 @@ impl Machine {
             bounded(limits.overdue_batch),
             bounded(limits.deadlock_visits * DEADLOCK_SEARCHES_MAX),
         );
+        if self.level >= Level::SENDER_TIME {
+            let budget = self.budget;
+            self.budget = budget.at_most(EXPIRY_BATCH_MAX, ENTRY_VISITS_MAX, ENTRY_CHANNELS_MAX);
+        }
     }
 
     /// Subtracts the visits of a deadlock search from those of the entry. `left` is what the search
@@ -147,8 +153,17 @@ impl Machine {
     /// Whether something is due that the entry's budget did not cover. Only then can there be
     /// expired records.
     pub(super) fn is_behind(&self) -> bool {
-        let overdue = self.first_due().is_some_and(|(due, _)| due <= self.stamp);
+        let overdue = self.first_due(None).is_some_and(|due| self.is_due(due));
         overdue || !self.work.is_empty()
+    }
+
+    /// Whether a zone can have expired records. Before zones take turns, each is behind if one is.
+    fn is_behind_in(&self, zone: ZoneId) -> bool {
+        if self.level < Level::SENDER_TIME {
+            return self.is_behind();
+        }
+        let first = self.first_due(Some(zone));
+        first.is_some_and(|due| self.is_due(due)) || self.work.has(zone)
     }
 
     /// Removes expired holders and offers of a lock as far as the budget allows, but at least one.

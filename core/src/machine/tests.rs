@@ -42,6 +42,7 @@ mod renewal;
 mod revoke;
 mod sessions;
 mod settle;
+mod shares;
 mod snapshots;
 mod successor;
 mod transfer;

@@ -243,7 +243,7 @@ impl Machine {
 
     pub(super) fn defer(&mut self, queue_at: Ref<WaitQueue>) {
         if !self.queues.set_in_work(queue_at, true) {
-            self.work.push_back(Work::Queue(queue_at));
+            self.leave_over(Work::Queue(queue_at));
         }
     }
 

@@ -249,6 +249,6 @@ pub(super) fn take_work(from: &mut Reader<'_>, machine: &mut Machine) -> ReadRes
         2 => Work::Session(from.name()?),
         other => return from.bad(1, "a kind of work, 1 or 2", other.into()),
     };
-    machine.work.push_back(work);
+    machine.work.push(ZoneId::default(), work);
     Ok(())
 }

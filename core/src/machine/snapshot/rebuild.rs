@@ -27,7 +27,7 @@ impl Machine {
 
     fn rebuild_work(&mut self) -> Result<(), Violation> {
         let mut over = BTreeSet::new();
-        for work in &self.work {
+        for work in self.work.iter() {
             let is_due_once = match work {
                 Work::Queue(at) => {
                     self.queues.peek(*at).is_some() && !self.queues.set_in_work(*at, true)
@@ -41,6 +41,7 @@ impl Machine {
                 return Err(Violation("what is left to do is there, and listed once"));
             }
         }
+        self.regroup_work();
         Ok(())
     }
 }

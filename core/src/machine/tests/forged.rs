@@ -144,7 +144,7 @@ fn lie_of_tickets(machine: &mut Machine, change: Change) -> Option<()> {
             let ticket = Ticket::table_mut(machine).at_mut(ticket);
             ticket.offered = !ticket.offered;
         }
-        _ => drop(machine.work.pop_front()),
+        _ => drop(machine.work.pop(ZoneId::default())),
     }
     Some(())
 }

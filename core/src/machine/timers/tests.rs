@@ -14,18 +14,20 @@ proptest! {
         let mut timers = Timers::default();
         let mut model = BTreeSet::new();
         for (kind, which, deadline) in steps {
-            let at = refs[which];
+            let (at, zone) = (refs[which], ZoneId::new(which as u32 % 3));
             model.remove(table.at(at));
             if kind == 0 {
-                timers.clear(at, |at| *table.at(at));
+                timers.clear(zone, at, |at| *table.at(at));
             } else {
                 table.at_mut(at).0 = deadline;
                 model.insert((deadline, which));
-                timers.set(at, |at| *table.at(at));
+                timers.set(zone, at, |at| *table.at(at));
             }
             prop_assert!(timers.is_sound(|at| *table.at(at)));
             prop_assert_eq!(timers.len(), model.len());
-            prop_assert_eq!(timers.first().map(|at| *table.at(at)), model.first().copied());
+            prop_assert_eq!(timers.first(None).map(|at| *table.at(at)), model.first().copied());
+            let of_zone = model.iter().find(|(_, id)| id % 3 == which % 3);
+            prop_assert_eq!(timers.first(Some(zone)).map(|at| table.at(at)), of_zone);
         }
     }
 }

@@ -1,0 +1,96 @@
+//! The work that earlier entries had no room for (rule 42).
+
+use super::Machine;
+use super::answer::Event;
+use super::level::Level;
+use super::state::Work;
+use crate::ids::ZoneId;
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec::Vec;
+
+/// A list of work for each zone that has some. Below [`Level::SENDER_TIME`], and while a snapshot is
+/// read, the list of the default zone has the work of all.
+#[derive(Debug, Default)]
+pub(super) struct LeftOver(BTreeMap<ZoneId, VecDeque<Work>>);
+
+impl LeftOver {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.0.values().map(VecDeque::len).sum()
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Work> {
+        self.0.values().flatten()
+    }
+
+    pub(super) fn zones(&self) -> impl Iterator<Item = ZoneId> {
+        self.0.keys().copied()
+    }
+
+    pub(super) fn has(&self, zone: ZoneId) -> bool {
+        self.0.contains_key(&zone)
+    }
+
+    pub(super) fn push(&mut self, zone: ZoneId, work: Work) {
+        self.0.entry(zone).or_default().push_back(work);
+    }
+
+    pub(super) fn pop(&mut self, zone: ZoneId) -> Option<Work> {
+        let list = self.0.get_mut(&zone)?;
+        let work = list.pop_front();
+        if list.is_empty() {
+            self.0.remove(&zone);
+        }
+        work
+    }
+}
+
+impl Machine {
+    /// Leaves work to a later turn or entry.
+    pub(super) fn leave_over(&mut self, work: Work) {
+        let zone = match work {
+            _ if self.level < Level::SENDER_TIME => ZoneId::default(),
+            Work::Queue(at) => self.locks.at(self.queues.at(at).lock).zone,
+            Work::Session(at) => self.sessions.at(at).zone,
+        };
+        self.work.push(zone, work);
+    }
+
+    /// Moves the work to the lists that the level has. It keeps its order.
+    pub(super) fn regroup_work(&mut self) {
+        let all = core::mem::take(&mut self.work);
+        all.iter().for_each(|work| self.leave_over(*work));
+    }
+
+    /// Does the work of all lists, as far as the budget allows.
+    pub(super) fn work_off(&mut self, events: &mut Vec<Event>) {
+        for zone in self.work.zones().collect::<Vec<_>>() {
+            self.work_off_in(zone, events);
+        }
+    }
+
+    /// Does the work of one list, in order. It stops when no channel may be passed: workers that
+    /// can't search would be deferred again and again, and leave no room for what is due.
+    pub(super) fn work_off_in(&mut self, zone: ZoneId, events: &mut Vec<Event>) {
+        while !self.budget.is_used_up()
+            && self.budget.may_pass_channels()
+            && let Some(work) = self.work.pop(zone)
+        {
+            match work {
+                Work::Session(session) => self.strip(session, events),
+                Work::Queue(queue_at) => {
+                    self.queues.set_in_work(queue_at, false);
+                    self.woken.push_back(self.queues.at(queue_at).lock);
+                    self.wake(false, events);
+                }
+            }
+            // A queue may have nothing to serve any more, and still takes time.
+            if self.level >= Level::SENDER_TIME {
+                self.budget.spend_channels(1);
+            }
+        }
+    }
+}
