@@ -7,6 +7,7 @@
 //! | room        | holds                                                | knows nothing of      |
 //! |-------------|------------------------------------------------------|-----------------------|
 //! | [`ids`] [`time`] [`limits`] [`rng`] [`hash`] | the shared basic types | everything            |
+//! | [`fair_queue`] | the order in which zones and renewals take turns  | what waits            |
 //! | [`values`]  | what people write: addresses, times, numbers         | where it is written   |
 //! | [`token`]   | what proves a grant: a secret, and perhaps a key     | holders and locks     |
 //! | [`config`]  | the cluster as data                                  | consensus             |
@@ -51,6 +52,7 @@ mod cases;
 pub mod client;
 pub mod config;
 pub mod entry;
+pub mod fair_queue;
 pub mod hash;
 pub mod ids;
 mod level;

@@ -46,6 +46,13 @@ pub const ENTRY_COMMANDS_MAX: usize = 4096;
 /// Bytes of one command: the largest key, a holder's name, and space for the rest.
 pub const COMMAND_BYTES_MAX: usize = 24 << 10;
 
+/// The cost of the commands in one entry (`machine/cost.rs`), unless it has only one.
+pub const ENTRY_COST_MAX: usize = 256;
+/// Entries that a leader proposes for one sync of its log.
+pub const GROUP_ENTRIES_MAX: usize = 4;
+/// Work after which a round applies no further entry (`Node::work`), less than a millisecond.
+pub const APPLY_WORK_MAX: u64 = 32 << 10;
+
 /// Slots that a leader may have open: proposed and not decided.
 pub const OPEN_SLOTS_MAX: usize = 1024;
 /// Bytes that a leader may have open: proposed and not decided.
@@ -358,6 +365,8 @@ const _: () = {
     );
     assert!(ITEM_BYTES_MAX + PAIRS_BYTES_MAX + PRINCIPAL_BYTES_MAX < COMMAND_BYTES_MAX);
     assert!(PENDING_MAX < COMMAND_ID_WINDOW);
+    // Commands overtake each other in the leader's queue.
+    assert!(3 * PROPOSALS_MAX < COMMAND_ID_WINDOW);
     // A request can take effect only while its key is remembered.
     assert!(
         KEY_RETRY_MAX.as_nanos() + REQUEST_PATIENCE.as_nanos()

@@ -21,7 +21,7 @@
 //! | `operate`, `dedup`, `plan`, `dry_run` | what a command does, once |
 //! | `hold`, `wait_queue`, `session`, `metadata`, and one file for each further feature | the rules of locks |
 //! | `limit`, `work_queue`, `indirect`, `selector` | limits and work queues, whose locks the server finds |
-//! | `expiry`, `left_over`, `turns`, `settle`, `budget` | what ends by time, in bounded pieces |
+//! | `expiry`, `left_over`, `turns`, `settle`, `budget`, `cost` | what ends by time, and how much one entry does |
 //! | `state`, `store` | the records, and the parts that own their tables |
 //! | `view`, `session_list`, `history`, `read_budget` | what queries read, and how their work is counted |
 //! | `snapshot`, `digest`, `audit` | the state as bytes, as a hash, and its invariants |
@@ -61,6 +61,7 @@ mod configure;
 mod connections;
 mod contended;
 mod convert;
+mod cost;
 mod deadlock;
 mod dedup;
 mod digest;

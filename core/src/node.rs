@@ -11,6 +11,7 @@
 //! Outputs that depend on data which is not durable yet wait in `outbox`. All others leave at once.
 
 mod apply;
+mod applying;
 mod attached;
 mod backups;
 mod deadlines;
@@ -50,6 +51,7 @@ use crate::replica::{Effect, Replica};
 use crate::time::{ClusterTime, HostTime};
 use alloc::string::String;
 use alloc::vec::Vec;
+use applying::Applying;
 use attached::Attached;
 use backups::Backups;
 use bytes::Bytes;
@@ -79,6 +81,7 @@ pub struct Node {
     now: HostTime,
     replica: Replica,
     machine: Machine,
+    applying: Applying,
     outbox: Outbox,
     pending: PendingCommands,
     entry_times: EntryTimes,
@@ -140,6 +143,8 @@ pub struct Queues {
     pub reads: usize,
     /// The budget of a round for each lane of reads.
     pub read_work: usize,
+    /// The budget of a round for applying entries; at least 1.
+    pub apply_work: u64,
     /// Callers that watch locks.
     pub watches: usize,
 }
@@ -151,6 +156,7 @@ impl Default for Queues {
             waiters: limits::WAITING_MAX,
             reads: limits::READS_MAX,
             read_work: limits::READ_WORK_MAX,
+            apply_work: limits::APPLY_WORK_MAX,
             watches: limits::WATCHES_MAX,
         }
     }
@@ -269,6 +275,7 @@ impl Node {
         let mut node = Self {
             replica,
             machine,
+            applying: Applying::default(),
             outbox,
             pending: PendingCommands::new(config.me(), boot),
             entry_times: EntryTimes::default(),
@@ -340,6 +347,7 @@ impl Node {
     /// When the host must give [`Input::Tick`], if no other input comes earlier.
     pub fn wake_at(&self) -> Option<HostTime> {
         let others = [
+            self.applying.wake_at(),
             self.pending.wake_at(),
             self.reads.wake_at(),
             self.disk_reads.wake_at(),
@@ -412,6 +420,7 @@ impl Node {
             Input::Flush => {
                 self.flush();
                 self.end_round();
+                self.applying.end_round();
             }
             Input::Peer {
                 from,
@@ -465,6 +474,7 @@ impl Node {
 
     fn tick(&mut self) {
         self.replica.on_tick(self.now, &mut self.effects);
+        self.tick_applying();
         self.tick_leader();
         self.tick_pending();
         self.tick_reads();
@@ -483,13 +493,13 @@ impl Node {
                 .change_voters(shared, applied, &mut self.effects);
         }
         self.flush_reads();
-        self.replica.on_flush(self.now, &mut self.effects);
+        self.flush_replica();
         let last = self.pending.last_command_id();
         self.settle();
         // A leader decides entries in a flush. The commands that follow from them, such as the confirm
         // of an offer, would otherwise wait for the next input.
         if self.pending.last_command_id() != last {
-            self.replica.on_flush(self.now, &mut self.effects);
+            self.flush_replica();
             self.settle();
         }
         self.sweep();

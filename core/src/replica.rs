@@ -56,6 +56,7 @@ pub use log::Window;
 
 use crate::config::{Config, Shared};
 use crate::entry::{Entry, Start};
+use crate::fair_queue::Lane;
 use crate::ids::{Ballot, Boot, NodeId, RecordNo, Seed, Slot};
 use crate::rng::Rng;
 use crate::time::{ClusterTime, HostTime};
@@ -70,7 +71,7 @@ use durable_slot::DurableSlot;
 use election::ElectionState;
 use epochs::EpochChange;
 use fitness::{DiskPace, Fitness, Space};
-use leader::Leading;
+use leader::{LaneAndCost, Leading};
 use leader_transfer::LeaderHistory;
 use log::MemoryLog;
 use message::{Digest, Message, Proposal};
@@ -333,12 +334,22 @@ impl Replica {
     }
 
     /// Proposes and sends what has been gathered. The host calls it when it has no more input at
-    /// hand.
+    /// hand. All commands count as equal.
     pub fn on_flush(&mut self, now: HostTime, out: &mut Vec<Effect>) {
+        self.on_flush_by(now, &|_| (Lane::default(), 1), out);
+    }
+
+    /// Like [`Self::on_flush`], for a caller that can tell the commands apart.
+    pub(crate) fn on_flush_by(
+        &mut self,
+        now: HostTime,
+        lane_and_cost: LaneAndCost<'_>,
+        out: &mut Vec<Effect>,
+    ) {
         self.now = self.now.max(now);
         self.advance_commit(out);
         self.flush_forwards(out);
-        self.flush_proposals(out);
+        self.flush_proposals(lane_and_cost, out);
         self.flush_reads(out);
         self.flush_replication(out);
         self.flush_hand_over(out);

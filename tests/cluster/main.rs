@@ -2,6 +2,7 @@
 //! removed under load.
 
 mod attached;
+mod backlog;
 mod backup;
 mod certificates;
 mod controller;

@@ -59,6 +59,13 @@ impl Native {
         Ok(native)
     }
 
+    /// Makes all requests in this zone.
+    #[must_use]
+    pub fn in_zone(self, zone: &str) -> Self {
+        let caller = self.caller.in_zone(zone);
+        Self { caller, ..self }
+    }
+
     /// The cluster of the server.
     pub fn cluster(&self) -> ClusterId {
         self.cluster

@@ -11,6 +11,7 @@ const ROOMS: &[&str] = &[
     "time",
     "limits",
     "level",
+    "fair_queue",
     "rng",
     "hash",
     "pairs",

@@ -1,9 +1,10 @@
 //! The loop that runs the node.
 
+use crate::backlog::Backlog;
 use crate::callers::Connections;
 use crate::disk_thread::{DiskThread, Place};
 use crate::log::Log;
-use crate::metrics::{Metrics, OfNode, as_gauge};
+use crate::metrics::{Metrics, OfNode};
 use crate::node_sender::{Age, FromCaller, FromPeer, Inbox, LogInstant};
 use crate::peers::Peers;
 use crate::published::Publisher;
@@ -22,7 +23,7 @@ use tenure_core::node::{Node, View};
 use tenure_core::replica::record::Record;
 use tenure_core::time::HostTime;
 use tenure_rt::clock::Alarm;
-use tenure_rt::sync::{mpsc, oneshot, watch};
+use tenure_rt::sync::{oneshot, watch};
 use tenure_rt::{clock, select, standby, yield_now};
 
 use api_keys::ApiKeys;
@@ -31,21 +32,18 @@ use writing::SuperblockChange;
 
 mod api_keys;
 mod audit;
+mod intake;
 mod keeping;
 mod telling;
 #[cfg(test)]
 mod tests;
 mod writing;
 
-/// How many messages of peers one round takes.
-const PEER_BATCH: usize = 256;
 /// How long a stopping server waits for another leader, if it leads, and for outstanding replies.
 const LEAVE_PATIENCE: Duration = Duration::from_secs(1);
 /// How long a stopping server waits after its last round, so that every connection can send its
 /// last replies.
 const FLUSH_PAUSE: Duration = Duration::from_millis(5);
-/// How many requests of callers one round takes.
-const CALLER_BATCH: usize = 1024;
 
 /// The interface of the core's node, as the loop uses it.
 pub trait Steps: Send + 'static {
@@ -179,8 +177,10 @@ pub struct Host<N, L: Log, P> {
     /// Whether this server keeps leading, because no other took over.
     stays: bool,
     failed: Option<HostError>,
-    from_peers: Vec<FromPeer>,
-    from_callers: Vec<FromCaller>,
+    /// Events that were taken from the inbox, and come before all that it still has.
+    from_peer: Option<FromPeer>,
+    from_caller: Option<FromCaller>,
+    backlog: Backlog,
     /// Questions about age, which are answered after all earlier inputs.
     asked_age: Vec<(Option<LogInstant>, oneshot::Sender<Age>)>,
 }
@@ -225,8 +225,9 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
             leaving: None,
             stays: false,
             failed: None,
-            from_peers: Vec::with_capacity(PEER_BATCH),
-            from_callers: Vec::with_capacity(CALLER_BATCH),
+            from_peer: None,
+            from_caller: None,
+            backlog: Backlog::default(),
             asked_age: Vec::new(),
         }
     }
@@ -392,86 +393,10 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
         self.take_loaded()?;
         self.take_snapshots()?;
         self.take_space()?;
-        self.take_told();
+        self.take_from_peers();
+        self.take_from_callers();
         self.callers.flush();
         self.take_due()
-    }
-
-    fn take_told(&mut self) {
-        fill(&mut self.from_peers, &mut self.inbox.peers, PEER_BATCH);
-        fill(
-            &mut self.from_callers,
-            &mut self.inbox.callers,
-            CALLER_BATCH,
-        );
-        self.metrics.heard.set(as_gauge(self.inbox.peers.len()));
-        for told in self.from_peers.drain(..) {
-            match told {
-                FromPeer::Said(from, boot, message) => {
-                    self.inputs.push(Input::Peer {
-                        from,
-                        boot,
-                        message,
-                    });
-                }
-                FromPeer::Link(peer, up) => self.inputs.push(Input::Link { peer, up }),
-                FromPeer::Stop => {
-                    // A leader first transfers its leadership, if another server can take over
-                    // soon.
-                    self.inputs.push(Input::Stop);
-                    self.leaving = Some(clock::now().plus(LEAVE_PATIENCE));
-                    self.stays = false;
-                }
-                FromPeer::Fail(why) => {
-                    self.stopping = true;
-                    self.failed = Some(why);
-                }
-            }
-        }
-        self.hear_callers();
-    }
-
-    fn hear_callers(&mut self) {
-        let now = clock::now();
-        // The node must learn of callers that went away before it learns of decisions. Otherwise it
-        // would answer a caller that is gone with a grant, and treat the grant as received.
-        let mut gone = Vec::new();
-        let mut part = |inputs: &mut Vec<Input>, asked, farewell| {
-            let is_new = asked == now; // its request is among these inputs
-            if is_new { inputs } else { &mut gone }.push(farewell);
-        };
-        self.inputs.extend(self.callers.take_congested());
-        for told in self.from_callers.drain(..) {
-            match told {
-                FromCaller::Open(conn, replies) => self.callers.open(conn, replies),
-                FromCaller::Request(tag, request) => {
-                    if self.callers.asked(tag, &request, now) {
-                        self.inputs.push(Input::Request { tag, request });
-                    }
-                }
-                FromCaller::Gone { tag, returns } => {
-                    if let Some(asked) = self.callers.gone(tag, returns) {
-                        part(&mut self.inputs, asked, Input::Gone { tag, returns });
-                    }
-                }
-                FromCaller::Drained(conn) => self.inputs.extend(self.callers.drained(conn)),
-                FromCaller::Close(conn) => {
-                    let returns = false;
-                    for (tag, asked) in self.callers.close(conn) {
-                        part(&mut self.inputs, asked, Input::Gone { tag, returns });
-                    }
-                    self.inputs.push(Input::Closed { conn });
-                }
-                FromCaller::Secrets(secrets, authorities) => {
-                    self.inputs.push(Input::Secrets {
-                        secrets,
-                        authorities,
-                    });
-                }
-                FromCaller::Age(than, tell) => self.asked_age.push((than, tell)),
-            }
-        }
-        self.inputs.splice(..0, gone);
     }
 
     /// Handles deadlines that have passed.
@@ -500,11 +425,11 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
             () = self.loader.ended() => {}
             event = self.snapshots.ended() => self.event = Some(event),
             told = self.inbox.peers.recv() => match told {
-                Some(told) => self.from_peers.push(told),
+                Some(told) => self.from_peer = Some(told),
                 // All senders were dropped, so no further input can arrive.
                 None => self.stopping = true,
             },
-            told = self.inbox.callers.recv() => self.from_callers.extend(told),
+            told = self.inbox.callers.recv() => self.from_caller = told,
             () = self.alarm.ring(wake_at) => {}
         }
     }
@@ -520,12 +445,6 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
         let leaves = |until| is_done || clock::now() >= until;
         halted || self.leaving.is_some_and(leaves)
     }
-}
-
-/// Adds the events that are ready to `batch`, until it has `most`.
-fn fill<T>(batch: &mut Vec<T>, queue: &mut mpsc::Receiver<T>, most: usize) {
-    let room = most.saturating_sub(batch.len());
-    batch.extend(std::iter::from_fn(|| queue.try_recv().ok()).take(room));
 }
 
 const fn disk(doing: &'static str) -> impl FnOnce(io::Error) -> HostError {

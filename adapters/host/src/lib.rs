@@ -16,6 +16,7 @@
 //! ```
 
 mod arrival;
+mod backlog;
 mod callers;
 mod disk_thread;
 pub mod host;

@@ -337,12 +337,12 @@ pub(crate) fn start_with(
     }
 }
 
-async fn caller(rig: &Rig) -> Conn {
+pub(crate) async fn caller(rig: &Rig) -> Conn {
     let ears = Box::new(Ears(rig.events.clone()));
     rig.sender.open(ears).await.expect("the host runs")
 }
 
-fn request() -> Request {
+pub(crate) fn request() -> Request {
     Request {
         zone: ZoneId::new(0),
         principal: Principal::Local,

@@ -1,4 +1,4 @@
-//! Applies decided entries and answers this server's own callers.
+//! Applies a decided entry and answers this server's own callers.
 
 use super::Node;
 use super::output::{Failure, Halt, OperatorEvent, Output, Reply};
@@ -18,20 +18,6 @@ use alloc::vec::Vec;
 const WAITED: u64 = 0;
 
 impl Node {
-    /// Applies decided entries in order, as far as they are in memory, and loads the others.
-    pub(super) fn apply_decided(&mut self) {
-        let before = self.machine.applied();
-        while self.machine.applied() < self.replica.decided() && !self.halted {
-            let slot = self.machine.applied().next();
-            let Some(entry) = self.replica.decided_entry(slot).cloned() else {
-                self.load_own(slot);
-                break;
-            };
-            self.apply(slot, &entry);
-        }
-        self.tell_applied(before);
-    }
-
     /// Answers the callers that wait for entries which were applied since `before`.
     pub(super) fn tell_applied(&mut self, before: Slot) {
         if self.machine.applied() != before && self.machine.unknown_level().is_none() {

@@ -259,26 +259,18 @@ impl Node {
                     self.give(peer, first, entries);
                 }
             }
-            ReadFor::Own => self.apply_loaded(first, entries),
+            ReadFor::Own => self.keep_loaded(first, entries),
         }
     }
 
-    fn apply_loaded(&mut self, first: Slot, entries: Vec<Entry>) {
+    fn keep_loaded(&mut self, first: Slot, entries: Vec<Entry>) {
         if first <= self.machine.applied() {
             return; // a snapshot was installed meanwhile
         }
         if entries.is_empty() {
             return self.halt(Halt::Unreadable { slot: first });
         }
-        let before = self.machine.applied();
-        let mut slot = first;
-        for entry in entries {
-            if slot == self.machine.applied().next() && slot <= self.replica.decided() {
-                self.apply(slot, &entry);
-            }
-            slot = slot.next();
-        }
-        self.tell_applied(before);
+        self.applying.on_loaded(first, entries);
     }
 
     pub(super) fn chunk_loaded(&mut self, id: SnapshotId, index: u32, bytes: Option<Bytes>) {

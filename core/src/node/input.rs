@@ -27,6 +27,7 @@ use core::net::IpAddr;
 pub use proved::{Convert, Proof, Verify, claim_said, said};
 pub use timing::Timing;
 
+mod cost;
 mod proved;
 mod timing;
 

@@ -37,6 +37,7 @@ mod requests;
 mod rights;
 mod room;
 mod rotation;
+mod round_budget;
 mod slow_disks;
 mod slowness;
 mod snapshots;

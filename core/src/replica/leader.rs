@@ -15,15 +15,18 @@ use super::message::Beat;
 use super::quorum::{PromiseQuorum, reached};
 use super::{Bounds, Effect, Replica, Role};
 use crate::config::Config;
-use crate::entry::{Entry, EntryBuilder, EntryKind};
+use crate::entry::{Entry, EntryKind};
 use crate::ids::{Ballot, NodeId, RecordNo, Slot, TraceId};
-use crate::limits::{CHECK_QUORUM, COMMIT_STALL, DISK_PATIENCE, ELECTION_TIMEOUT};
+use crate::limits::{
+    CHECK_QUORUM, COMMIT_STALL, DISK_PATIENCE, ELECTION_TIMEOUT, GROUP_ENTRIES_MAX,
+};
 use crate::time::{ClusterTime, HostTime};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use core::time::Duration;
 use outranked::Outranked;
+pub(super) use queue::LaneAndCost;
 use queue::ProposalQueue;
 use replication::Progress;
 
@@ -67,6 +70,8 @@ pub(super) struct Leading {
     queue: ProposalQueue,
     /// Whether the node wants an entry even without commands, because agreed time must be written.
     wants_entry: bool,
+    /// Whether the node has decided entries to apply first.
+    is_held: bool,
     pub(super) clock: AgreedClock,
     pub(super) clocks: ClockWatch,
     /// The progress in ending the epoch.
@@ -114,6 +119,7 @@ impl Leading {
             progress: peers.map(progress).collect(),
             queue: ProposalQueue::default(),
             wants_entry: false,
+            is_held: false,
             clock,
             clocks: ClockWatch::new(since),
             ending: Ending::NotBefore(since),
@@ -210,11 +216,10 @@ impl Leading {
             || has_hole && now.since(self.since) > COMMIT_STALL
     }
 
-    /// Whether another slot may be proposed. One group at a time goes to the leader's own disk, so
-    /// commands that arrive during a sync become one entry (natural batching). Nothing is proposed
-    /// beyond the window, without a majority, during a leader transfer, or while the epoch ends.
+    /// Whether another slot may be proposed. Nothing is proposed beyond the window, without a
+    /// majority, during a leader transfer, or while the epoch ends.
     fn may_propose(&self, now: HostTime, bounds: &Bounds) -> bool {
-        self.own.is_empty()
+        !self.is_held
             && self.hand_over.is_none()
             && !self.ending.holds()
             && self.has_quorum(now)
@@ -343,6 +348,14 @@ impl Replica {
         }
     }
 
+    /// Keeps commands in the queue while the node is behind with applying the log. In the log a flood
+    /// would be ahead of all later commands, and in the queue it is not.
+    pub(crate) fn hold_proposals(&mut self, is_held: bool) {
+        if let Role::Leading(leading) = &mut self.role {
+            leading.is_held = is_held;
+        }
+    }
+
     /// Begins to lead after phase 1. Proposes again what may have been chosen, then this ballot's
     /// first own entry.
     pub(super) fn lead(&mut self, evidence: &PromiseQuorum, sent: HostTime, out: &mut Vec<Effect>) {
@@ -398,26 +411,26 @@ impl Replica {
         slot
     }
 
-    pub(super) fn flush_proposals(&mut self, out: &mut Vec<Effect>) {
-        while let Role::Leading(leading) = &mut self.role {
+    /// Proposes a group of entries. One group at a time goes to the leader's own disk, so commands
+    /// that arrive during a sync share the next one (natural batching).
+    pub(super) fn flush_proposals(
+        &mut self,
+        lane_and_cost: LaneAndCost<'_>,
+        out: &mut Vec<Effect>,
+    ) {
+        for proposed in 0..GROUP_ENTRIES_MAX {
+            let Role::Leading(leading) = &mut self.role else {
+                return;
+            };
+            leading.queue.sort(lane_and_cost);
             let has_work = leading.wants_entry || !leading.queue.is_empty();
             let may = leading.may_propose(self.now, &self.bounds) && self.space != Space::Full;
-            if !has_work || !may {
+            if !has_work || !may || leading.own.len() > proposed {
                 return;
             }
-            let (mut builder, mut traces) = (EntryBuilder::default(), Vec::new());
-            let most = self.bounds.entry_commands;
-            while let Some(proposal) = leading.queue.front().filter(|_| builder.len() < most) {
-                if !builder.push(&proposal.command) {
-                    break;
-                }
-                traces.extend(proposal.trace.named());
-                leading.queue.pop();
-            }
+            let (builder, traces) = leading.queue.take_entry(self.bounds.entry_commands);
             if builder.is_empty() && !leading.wants_entry {
-                // The first command fits no entry. Its server should have refused it.
-                leading.queue.pop();
-                continue;
+                return;
             }
             leading.wants_entry = false;
             let stamp = leading.clock.read(self.now);

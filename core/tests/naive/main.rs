@@ -13,6 +13,7 @@
 //! | `draw` | random steps that can be shrunk |
 //! | `book` | what clients know, and the commands that steps mean for them |
 //! | `run` | runs both and compares them |
+//! | `neighbour` | the same histories beside a zone with a backlog |
 //! | `seeds` | which histories are drawn |
 //! | `words` | the names of all events |
 //! | `work` | the same for limits and work queues, with a model and steps of its own |
@@ -22,6 +23,7 @@ mod draw;
 mod input;
 mod invariants;
 mod model;
+mod neighbour;
 mod observe;
 mod run;
 mod seeds;

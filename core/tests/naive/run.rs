@@ -24,7 +24,7 @@ use tenure_core::machine::{Limits, Machine};
 const ZONES: [ZoneId; 2] = [ZoneId::new(0), ZoneId::new(1)];
 
 /// Limits so low that all of them are reached.
-fn tight() -> Limits {
+pub(crate) fn tight() -> Limits {
     Limits {
         deadlock_visits: 8,
         locks: 14,
@@ -267,7 +267,7 @@ pub(crate) fn restored(machine: &mut Machine, limits: Limits) -> Machine {
 }
 
 /// Compares the events in any order. Only the order of an entry's own commands is promised.
-fn same_events(model: &[Event], machine: &[Event]) -> Result<(), Broken> {
+pub(crate) fn same_events(model: &[Event], machine: &[Event]) -> Result<(), Broken> {
     let sorted = |events: &[Event]| {
         let mut lines: Vec<String> = events.iter().map(|event| format!("{event:?}")).collect();
         lines.sort_unstable();
@@ -322,6 +322,13 @@ fn run(level: Level, limits: Limits, with_model: bool, steps: &[Step]) -> Result
         done.map_err(|broken| after_entries(broken, &world.told))?;
     }
     Ok(world)
+}
+
+/// The entries of a history with their events, which the model has confirmed.
+pub(crate) fn confirmed(limits: Limits, steps: &[Step]) -> Vec<(Input, Vec<Event>)> {
+    let world = run(Level::LATEST, limits, true, steps);
+    let world = world.unwrap_or_else(|Broken(promise, shown)| panic!("{promise}: {shown}"));
+    world.told
 }
 
 pub(crate) fn failed(Broken(promise, shown): Broken) -> TestCaseError {

@@ -156,6 +156,8 @@ impl HostKnobs {
             reads: tiny.reads.unwrap_or(queues.reads),
             // Each slice of a search then visits one record.
             read_work: tiny.reads.map_or(queues.read_work, |_| 1),
+            // Each round then applies one entry.
+            apply_work: tiny.reads.map_or(queues.apply_work, |_| 1),
         };
         limits
     }

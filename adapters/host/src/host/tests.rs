@@ -1,10 +1,15 @@
 //! Single steps of the loop, where their order matters.
 
+use super::Host;
+use super::intake::ROUND_COST_MAX;
 use crate::SyncMode;
-use crate::tests::{start_with, test};
+use crate::tests::{Disk, Rig, Script, Words, caller, request, start_with, test};
 use std::time::Duration;
-use tenure_core::ids::Epoch;
+use tenure_core::ids::{Boot, Epoch, NodeId, SessionId, TraceId, ZoneId};
+use tenure_core::node::Secrets;
+use tenure_core::node::input::{Ask, Input, Request};
 use tenure_core::node::output::Halt;
+use tenure_core::replica::message::{Message, Proposal};
 use tenure_rt::{clock, spawn};
 
 /// The sync ends after the host checked whether it may stop, and before it gathers input. A
@@ -40,5 +45,109 @@ fn a_query_about_age_is_answered_by_an_idle_server() {
             let answer = asked.await.expect("it does not wait for another event");
             assert!(answer.is_err(), "the node of this test shows no state");
         }
+    });
+}
+
+/// A host whose loop does not run.
+fn stopped() -> (Rig, Host<Script, Disk, Words>) {
+    let mut kept = None;
+    let rig = start_with(SyncMode::Inline, false, None, |host| {
+        kept = Some(host);
+        spawn(async { Ok(()) })
+    });
+    (rig, kept.expect("it was made"))
+}
+
+/// The inputs of each round, until there are none.
+fn rounds(host: &mut Host<Script, Disk, Words>) -> Vec<Vec<String>> {
+    let name = |input| match input {
+        Input::Request { tag, .. } => format!("request {}", tag.request),
+        Input::Gone { tag, .. } => format!("gone {}", tag.request),
+        Input::Closed { .. } => "closed".into(),
+        Input::Secrets { .. } => "secrets".into(),
+        _ => "other".into(),
+    };
+    let round = || {
+        host.take_from_peers();
+        host.take_from_callers();
+        let inputs: Vec<String> = host.inputs.drain(..).map(name).collect();
+        (!inputs.is_empty()).then_some(inputs)
+    };
+    std::iter::from_fn(round).collect()
+}
+
+#[test]
+fn a_renewal_and_another_zone_overtake_a_flood_that_keeps_its_order() {
+    test(async {
+        let (rig, mut host) = stopped();
+        let conn = caller(&rig).await;
+        let (zone, session) = (ZoneId::new(1), SessionId::new(1));
+        let ask = Ask::KeepAlive { session };
+        let quiet = [Request { zone, ..request() }, Request { ask, ..request() }];
+        let all = (0..4000).map(|_| request()).chain(quiet);
+        for (number, request) in (0..).zip(all) {
+            conn.request(number, request).expect("there is room");
+        }
+        let rounds = rounds(&mut host);
+        assert!(rounds.iter().all(|round| round.len() <= ROUND_COST_MAX));
+        let quiet = ["request 4000", "request 4001"].map(String::from);
+        assert!(quiet.iter().all(|name| rounds[3].contains(name)));
+        let mut flood = rounds.concat();
+        flood.retain(|name| !quiet.contains(name));
+        assert!(
+            flood
+                .into_iter()
+                .eq((0..4000).map(|n| format!("request {n}")))
+        );
+    });
+}
+
+#[test]
+fn what_follows_a_request_reaches_the_node_after_it() {
+    test(async {
+        let (rig, mut host) = stopped();
+        let (conn, other) = (caller(&rig).await, caller(&rig).await);
+        (0..1000).for_each(|number| conn.request(number, request()).expect("there is room"));
+        conn.gone(998, false).await;
+        conn.close().await;
+        let rotated = rig.sender.rotate(Secrets::new([1; 32]), Vec::new());
+        rotated.await.expect("the host exists");
+        let zone = ZoneId::new(1);
+        let asked = other.request(1000, Request { zone, ..request() });
+        asked.expect("there is room");
+        let last = [
+            "request 998",
+            "gone 998",
+            "request 999",
+            "gone 999",
+            "closed",
+            "secrets",
+            "request 1000",
+        ];
+        assert!(
+            rounds(&mut host)
+                .concat()
+                .ends_with(&last.map(String::from))
+        );
+    });
+}
+
+#[test]
+fn a_round_takes_few_large_messages() {
+    test(async {
+        let (rig, mut host) = stopped();
+        let proposal = Proposal {
+            number: 1,
+            command: Vec::new().into(),
+            trace: TraceId::default(),
+        };
+        for _ in 0..6 {
+            let proposals = vec![proposal.clone(); 600];
+            let message = Message::Forward { proposals };
+            let said = rig.sender.said(NodeId::new(2), Boot::new(1), message);
+            said.await.expect("the host exists");
+        }
+        let rounds: Vec<usize> = rounds(&mut host).iter().map(Vec::len).collect();
+        assert_eq!(rounds, [2, 2, 2]);
     });
 }

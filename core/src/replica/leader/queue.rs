@@ -1,33 +1,39 @@
 //! The queue of commands that wait at the leader for a slot, without duplicates.
 
-use crate::ids::NodeId;
+use crate::entry::EntryBuilder;
+use crate::fair_queue::{FairQueue, Lane};
+use crate::ids::{NodeId, TraceId};
+use crate::limits::ENTRY_COST_MAX;
 use crate::replica::message::Proposal;
-use alloc::collections::{BTreeSet, VecDeque};
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+use bytes::Bytes;
 
-/// First in, first out, without duplicates.
+/// Tells in which lane a command waits, and what it costs to apply.
+pub(crate) type LaneAndCost<'a> = &'a dyn Fn(&Bytes) -> (Lane, usize);
+
+/// Lanes take turns, and each keeps its order. There are no duplicates.
 ///
 /// A server that gets no answer forwards its command again. If each copy got a slot, a slow leader
 /// would spend more and more slots on copies and get slower yet, long after the cause is gone: a
 /// metastable failure (Bronson et al. 2021).
 #[derive(Clone, Debug, Default)]
 pub(in crate::replica) struct ProposalQueue {
-    order: VecDeque<(NodeId, Proposal)>,
-    /// The entries of `order`, as whole proposals, because a server's numbers start again after
-    /// each restart.
+    /// The proposals that came since the last [`Self::sort`].
+    arrived: Vec<(NodeId, Proposal)>,
+    /// The others, each with its cost.
+    sorted: FairQueue<((NodeId, Proposal), usize)>,
+    /// All of them, as whole proposals, because a server's numbers start again after each restart.
     known: BTreeSet<(NodeId, Proposal)>,
 }
 
 impl ProposalQueue {
     pub(super) fn is_empty(&self) -> bool {
-        self.order.is_empty()
+        self.known.is_empty()
     }
 
     pub(super) fn len(&self) -> usize {
-        self.order.len()
-    }
-
-    pub(super) fn front(&self) -> Option<&Proposal> {
-        self.order.front().map(|(_, proposal)| proposal)
+        self.known.len()
     }
 
     /// Adds the proposal unless it is queued already. Returns it if the queue has `most` entries.
@@ -41,23 +47,43 @@ impl ProposalQueue {
         if self.known.contains(&one) {
             return Ok(());
         }
-        if self.order.len() >= most {
+        if self.len() >= most {
             return Err(one.1);
         }
         self.known.insert(one.clone());
-        self.order.push_back(one);
+        self.arrived.push(one);
         Ok(())
     }
 
-    pub(super) fn pop(&mut self) {
-        if let Some(first) = self.order.pop_front() {
-            self.known.remove(&first);
+    /// Moves the new proposals to their lanes.
+    pub(super) fn sort(&mut self, lane_and_cost: LaneAndCost<'_>) {
+        for one in self.arrived.drain(..) {
+            let (lane, cost) = lane_and_cost(&one.1.command);
+            self.sorted.push(lane, (one, cost));
         }
     }
 
-    /// All queued proposals, in order.
+    /// Takes the sorted proposals of one entry, at most `most`. Returns them with their traces.
+    pub(super) fn take_entry(&mut self, most: usize) -> (EntryBuilder, Vec<TraceId>) {
+        let (mut builder, mut traces, mut spent) = (EntryBuilder::default(), Vec::new(), 0);
+        while let Some((one, cost)) = self.sorted.front().filter(|_| builder.len() < most) {
+            let is_first = builder.is_empty();
+            if (is_first || spent + cost <= ENTRY_COST_MAX) && builder.push(&one.1.command) {
+                spent += cost;
+                traces.extend(one.1.trace.named());
+            } else if !is_first {
+                break;
+            }
+            // A command that fits no entry is dropped. Its server should have refused it.
+            self.known.remove(one);
+            self.sorted.pop();
+        }
+        (builder, traces)
+    }
+
+    /// All queued proposals.
     pub(super) fn into_waiting(self) -> impl Iterator<Item = (NodeId, Proposal)> {
-        self.order.into_iter()
+        self.known.into_iter()
     }
 }
 

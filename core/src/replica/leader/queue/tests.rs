@@ -1,7 +1,6 @@
 use super::*;
-use crate::ids::TraceId;
-use alloc::vec::Vec;
-use bytes::Bytes;
+use crate::entry::EntryKind;
+use crate::time::ClusterTime;
 
 const MOST: usize = 3;
 
@@ -28,14 +27,39 @@ fn waiting(queue: &ProposalQueue) -> Vec<(u64, Bytes)> {
     waiting.map(|(_, one)| (one.number, one.command)).collect()
 }
 
+/// The commands of the next entry, if each command's first byte is its cost.
+fn take_entry(queue: &mut ProposalQueue) -> Vec<Vec<u8>> {
+    queue.sort(&|command| (Lane::default(), command[0].into()));
+    let (builder, _) = queue.take_entry(MOST);
+    let entry = builder.finish(EntryKind::Batch, ClusterTime::ZERO);
+    entry.commands().map(<[u8]>::to_vec).collect()
+}
+
+#[test]
+fn an_entry_ends_before_the_command_that_makes_it_too_costly() {
+    let mut queue = ProposalQueue::default();
+    for (number, command) in (1..).zip([&[200], &[56], &[1]]) {
+        assert!(push(&mut queue, 1, number, command));
+    }
+    assert_eq!(take_entry(&mut queue), [[200], [56]]);
+    assert_eq!(take_entry(&mut queue), [[1]]);
+    assert!(push(&mut queue, 1, 4, b"a"));
+    queue.sort(&|_| (Lane::default(), 2 * ENTRY_COST_MAX));
+    assert_eq!(take_entry(&mut queue), [b"a"], "it goes alone");
+}
+
 #[test]
 fn a_copy_of_what_waits_is_not_queued() {
     let mut queue = ProposalQueue::default();
     assert!(push(&mut queue, 1, 7, b"a"));
     assert!(push(&mut queue, 1, 8, b"b"));
     assert!(push(&mut queue, 1, 7, b"a"));
-    let numbers: Vec<u64> = waiting(&queue).into_iter().map(|one| one.0).collect();
-    assert_eq!(numbers, [7, 8], "in the order in which they came first");
+    let commands = take_entry(&mut queue);
+    assert_eq!(
+        commands,
+        [b"a", b"b"],
+        "in the order in which they came first"
+    );
 }
 
 #[test]
@@ -62,8 +86,8 @@ fn a_full_queue_refuses_what_is_new_and_not_what_waits() {
 fn what_left_the_queue_may_come_again() {
     let mut queue = ProposalQueue::default();
     assert!(push(&mut queue, 1, 7, b"a"));
-    queue.pop();
+    take_entry(&mut queue);
     assert!(queue.is_empty());
     assert!(push(&mut queue, 1, 7, b"a"), "its slot may have been lost");
-    assert_eq!(queue.front(), Some(&proposal(7, b"a")));
+    assert_eq!(take_entry(&mut queue), [b"a"]);
 }

@@ -1,0 +1,173 @@
+//! Takes the inputs of one round from the inbox, up to a fixed cost for peers and for callers
+//! (rule 52).
+
+use super::{Host, LEAVE_PATIENCE, Steps};
+use crate::log::Log;
+use crate::metrics::as_gauge;
+use crate::node_sender::{FromCaller, FromPeer};
+use crate::peers::Peers;
+use tenure_core::ids::Tag;
+use tenure_core::node::input::Input;
+use tenure_core::replica::message::Message;
+use tenure_core::time::HostTime;
+use tenure_rt::clock;
+
+/// The cost after which a round takes no further message of a peer, and no further request. A plain
+/// one of either costs 1, and takes some microseconds.
+pub(super) const ROUND_COST_MAX: usize = 256;
+/// The events of callers that a round takes. Requests beyond its cost go to the backlog.
+const CALLER_EVENTS_MAX: usize = 1024;
+/// The requests in the backlog: all that eight native connections may have open.
+const BACKLOG_MAX: usize = 32 << 10;
+/// The bytes of entries, and the forwarded commands, that take as long as a plain message.
+const BYTES_A_UNIT: usize = 2048;
+const PROPOSALS_A_UNIT: usize = 4;
+
+fn cost_of(message: &Message) -> usize {
+    1 + match message {
+        Message::Accept { entries, .. } | Message::Decided { entries, .. } => {
+            let bytes: usize = entries.iter().map(|entry| entry.bytes().len()).sum();
+            entries.len() + bytes / BYTES_A_UNIT
+        }
+        Message::Forward { proposals } => proposals.len() / PROPOSALS_A_UNIT,
+        _ => 0,
+    }
+}
+
+/// The state of a round while it takes the events of callers.
+struct Intake {
+    now: HostTime,
+    /// What further requests may cost.
+    room: usize,
+    /// The callers of earlier rounds that went away.
+    gone: Vec<Input>,
+}
+
+impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
+    pub(super) fn take_from_peers(&mut self) {
+        let mut cost = 0;
+        while cost < ROUND_COST_MAX {
+            let first = self.from_peer.take();
+            let Some(event) = first.or_else(|| self.inbox.peers.try_recv().ok()) else {
+                break;
+            };
+            cost += self.on_peer_event(event);
+        }
+        self.metrics.heard.set(as_gauge(self.inbox.peers.len()));
+    }
+
+    /// Returns the cost of the event.
+    fn on_peer_event(&mut self, event: FromPeer) -> usize {
+        match event {
+            FromPeer::Said(from, boot, message) => {
+                let cost = cost_of(&message);
+                self.inputs.push(Input::Peer {
+                    from,
+                    boot,
+                    message,
+                });
+                return cost;
+            }
+            FromPeer::Link(peer, up) => self.inputs.push(Input::Link { peer, up }),
+            FromPeer::Stop => {
+                // A leader first transfers its leadership, if another server can take over soon.
+                self.inputs.push(Input::Stop);
+                self.leaving = Some(clock::now().plus(LEAVE_PATIENCE));
+                self.stays = false;
+            }
+            FromPeer::Fail(why) => {
+                self.stopping = true;
+                self.failed = Some(why);
+            }
+        }
+        1
+    }
+
+    pub(super) fn take_from_callers(&mut self) {
+        let mut intake = Intake {
+            now: clock::now(),
+            room: ROUND_COST_MAX,
+            gone: Vec::new(),
+        };
+        self.inputs.extend(self.callers.take_congested());
+        for _ in 0..CALLER_EVENTS_MAX {
+            let first = self.from_caller.take();
+            let Some(event) = first.or_else(|| self.inbox.callers.try_recv().ok()) else {
+                break;
+            };
+            if self.must_wait(&event) {
+                self.from_caller = Some(event);
+                break;
+            }
+            self.on_caller_event(event, &mut intake);
+        }
+        self.backlog.take(intake.room, &mut self.inputs);
+        // The node must learn of callers that went away before it learns of decisions. Otherwise it
+        // would answer a caller that is gone with a grant, and treat the grant as received.
+        self.inputs.splice(..0, intake.gone);
+    }
+
+    /// Whether an event waits for the backlog, and with it all later ones.
+    fn must_wait(&self, event: &FromCaller) -> bool {
+        match event {
+            FromCaller::Request(..) => self.backlog.len() >= BACKLOG_MAX,
+            // They come after all earlier requests.
+            FromCaller::Secrets(..) | FromCaller::Age(..) => !self.backlog.is_empty(),
+            FromCaller::Open(..)
+            | FromCaller::Gone { .. }
+            | FromCaller::Drained(_)
+            | FromCaller::Close(_) => false,
+        }
+    }
+
+    fn on_caller_event(&mut self, event: FromCaller, intake: &mut Intake) {
+        match event {
+            FromCaller::Open(conn, replies) => self.callers.open(conn, replies),
+            FromCaller::Request(tag, request) => {
+                if !self.callers.asked(tag, &request, intake.now) {
+                    return;
+                }
+                if intake.room > 0 && self.backlog.is_empty() {
+                    intake.room = intake.room.saturating_sub(request.cost());
+                    self.inputs.push(Input::Request { tag, request });
+                } else {
+                    self.backlog.push(tag, request);
+                }
+            }
+            FromCaller::Gone { tag, returns } => {
+                if let Some(asked) = self.callers.gone(tag, returns) {
+                    self.on_gone((tag, asked), returns, intake);
+                }
+            }
+            FromCaller::Drained(conn) => self.inputs.extend(self.callers.drained(conn)),
+            FromCaller::Close(conn) => {
+                for request in self.callers.close(conn) {
+                    self.on_gone(request, false, intake);
+                }
+                if !self.backlog.defer_closed(conn) {
+                    self.inputs.push(Input::Closed { conn });
+                }
+            }
+            FromCaller::Secrets(secrets, authorities) => {
+                self.inputs.push(Input::Secrets {
+                    secrets,
+                    authorities,
+                });
+            }
+            FromCaller::Age(than, tell) => self.asked_age.push((than, tell)),
+        }
+    }
+
+    /// The caller of a request that came at `asked` is gone.
+    fn on_gone(&mut self, (tag, asked): (Tag, HostTime), returns: bool, intake: &mut Intake) {
+        if self.backlog.defer_gone(tag, returns) {
+            return;
+        }
+        let input = Input::Gone { tag, returns };
+        if asked == intake.now {
+            self.inputs.push(input); // its request is among these inputs
+        } else {
+            intake.gone.push(input);
+        }
+    }
+}

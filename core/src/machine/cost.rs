@@ -1,0 +1,74 @@
+//! Estimates what it takes to apply a command, so that the leader can keep its entries short.
+
+use super::command::{Convert, Force, Operation};
+use super::{Machine, codec};
+use crate::fair_queue::Lane;
+use crate::ids::{Fence, TicketId, ZoneId};
+use crate::limits::{CLAIM_LIMITS_MAX, ENTRY_COST_MAX};
+use bytes::Bytes;
+
+/// Each of these takes about as long as a plain command with its answer, which costs 1.
+const KEYS_A_UNIT: usize = 4;
+const BYTES_A_UNIT: usize = 256;
+const QUEUES_A_UNIT: usize = 32;
+
+impl Machine {
+    /// The lane in which a command waits for the log, and its cost in the present state. What the
+    /// command leaves to the entry's budget is not included.
+    pub(crate) fn lane_and_cost(&self, command: &Bytes) -> (Lane, usize) {
+        let plain = 1 + command.len() / BYTES_A_UNIT;
+        let Ok(header) = codec::decode_header(command) else {
+            return (Lane::default(), plain);
+        };
+        let lane = Lane::new(header.zone, header.is_renewal());
+        let command = header.decode();
+        let more = command.map_or(0, |it| self.cost_beyond_plain(it.zone, &it.operation));
+        (lane, plain + more)
+    }
+
+    fn cost_beyond_plain(&self, zone: ZoneId, operation: &Operation) -> usize {
+        let held = |fence: &Fence| {
+            let grant = self.grants.named(zone, fence);
+            grant.map_or(0, |at| self.grants.keys_held(at))
+        };
+        let wanted = |ticket: &TicketId| {
+            let ticket = self.tickets.named(zone, ticket);
+            ticket.map_or(0, |at| self.keys_touched(at))
+        };
+        // Finding those that apply would take as long as the command. A counter is half a key.
+        let counters = self.rules.len().min(CLAIM_LIMITS_MAX) / 2;
+        let keys = match operation {
+            Operation::Acquire(acquire) => {
+                acquire.parts.count() + acquire.parts.indirect().map_or(0, |_| counters)
+            }
+            Operation::Push { .. } => counters,
+            Operation::Release { fence, .. }
+            | Operation::Complete { fence, .. }
+            | Operation::FailAttempt { fence, .. }
+            | Operation::Convert(Convert { fence, .. })
+            | Operation::Force(Force { fence, .. }) => held(fence),
+            Operation::Transfer { fence, to, .. } => held(fence) + wanted(to),
+            Operation::Cancel { ticket }
+            | Operation::Confirm { ticket }
+            | Operation::CallerLeft { ticket, .. } => wanted(ticket),
+            Operation::SetLimit { .. } | Operation::RemoveLimit { .. } => {
+                return self.queues.len() / QUEUES_A_UNIT;
+            }
+            // It copies the configuration.
+            Operation::Configure(_) => return ENTRY_COST_MAX / 4,
+            Operation::Renew { .. }
+            | Operation::KeepAlive { .. }
+            | Operation::Unheard(_)
+            | Operation::OpenSession { .. }
+            | Operation::Detach { .. }
+            | Operation::CloseSession { .. }
+            | Operation::Kill(_)
+            | Operation::Resize { .. }
+            | Operation::Write(_)
+            | Operation::Pass { .. }
+            | Operation::RetryItem { .. }
+            | Operation::DropItem { .. } => 0,
+        };
+        keys / KEYS_A_UNIT
+    }
+}

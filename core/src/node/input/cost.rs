@@ -1,0 +1,33 @@
+//! What a host needs to share a round among requests.
+
+use super::{Ask, Request};
+use crate::fair_queue::Lane;
+
+/// Checking a signature takes as long as this many plain requests.
+const SIGNATURE_COST: usize = 16;
+/// The keys of a claim that take as long as a plain request.
+const KEYS_A_UNIT: usize = 8;
+
+impl Request {
+    /// The lane in which the request waits for the node.
+    pub const fn lane(&self) -> Lane {
+        let is_renewal = matches!(self.ask, Ask::Renew { .. } | Ask::KeepAlive { .. });
+        Lane::new(self.zone, is_renewal)
+    }
+
+    /// What it takes to check and propose the request. A plain one costs 1. Queries have a budget in
+    /// the node.
+    pub fn cost(&self) -> usize {
+        let ask = self.ask.inner();
+        let is_signed = self.claimant.is_some()
+            || ask.proof().is_some_and(|(proof, _)| proof.bound.is_some())
+            || matches!(ask, Ask::Convert(convert) if convert.bound.is_some())
+            || matches!(ask, Ask::Write { proof: Some(proof), .. } if proof.bound.is_some());
+        let keys = if let Ask::Acquire(acquire) = ask {
+            acquire.parts.count()
+        } else {
+            0
+        };
+        1 + keys / KEYS_A_UNIT + usize::from(is_signed) * SIGNATURE_COST
+    }
+}

@@ -1,0 +1,157 @@
+//! A round applies a bounded part of the log, and a flood of commands keeps no other zone waiting.
+
+use super::*;
+use crate::limits::{ENTRY_COST_MAX, GROUP_ENTRIES_MAX};
+use crate::machine::parts::Part;
+use crate::node::input::Proof;
+use alloc::format;
+
+/// The commands of a flood.
+const FLOOD: usize = 4 * GROUP_ENTRIES_MAX * ENTRY_COST_MAX;
+/// The plain commands that a round may apply, if it has two flushes.
+const ROUND_MAX: usize = 3 * ENTRY_COST_MAX;
+
+fn started(size: u64) -> World {
+    let mut world = World::new(size);
+    world.run(MS * 500);
+    world
+}
+
+/// Gives requests to server 1 in one round.
+fn ask_at_once(world: &mut World, asks: impl Iterator<Item = Ask>) -> Vec<Tag> {
+    let (tags, inputs): (Vec<Tag>, Vec<Input>) =
+        asks.map(|ask| world.request(Client::None, ask)).unzip();
+    world.gathered.extend(inputs);
+    world.step(1, Input::Flush);
+    tags
+}
+
+fn flood(world: &mut World) -> Vec<Tag> {
+    ask_at_once(world, (0..FLOOD).map(|nth| acquire(&format!("{nth}"), 0)))
+}
+
+fn held(world: &World, node: u64) -> usize {
+    world.nodes[&node].machine.locks_len()
+}
+
+/// Runs `node` in rounds until it has `locks`. Returns the most that one round granted or freed.
+fn longest_round(world: &mut World, node: u64, locks: usize) -> usize {
+    let mut longest = 0;
+    for _ in 0..1000 {
+        let before = held(world, node);
+        if before == locks {
+            return longest;
+        }
+        world.now = world.nodes[&node].wake_at().unwrap().max(world.now);
+        world.step(node, Input::Tick);
+        longest = longest.max(before.abs_diff(held(world, node)));
+    }
+    panic!("it has {} locks", held(world, node))
+}
+
+fn proof(world: &World, tag: Tag) -> Proof {
+    match world.reply(tag) {
+        Some(Reply::Decided {
+            answer: Answer::Granted(grant),
+            token: Some(token),
+            ..
+        }) => Proof::of(grant, *token),
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_flood_is_applied_in_pieces() {
+    let mut world = started(1);
+    flood(&mut world);
+    assert!(held(&world, 1) <= ROUND_MAX);
+    assert!(longest_round(&mut world, 1, FLOOD) <= ROUND_MAX);
+}
+
+#[test]
+fn the_log_is_applied_in_pieces_after_a_restart() {
+    let mut world = started(1);
+    flood(&mut world);
+    longest_round(&mut world, 1, FLOOD);
+    let applied = world.nodes[&1].view().applied;
+    let disk = world.disks.get_mut(&1).unwrap();
+    disk.records.push(Record::DecidedHint { upto: applied });
+    world.start(1);
+    assert!(longest_round(&mut world, 1, FLOOD) <= ROUND_MAX);
+}
+
+#[test]
+fn a_follower_catches_up_in_pieces() {
+    let mut world = started(3);
+    world.isolate(3);
+    flood(&mut world);
+    world.run(MS);
+    assert_eq!((held(&world, 1), held(&world, 3)), (FLOOD, 0));
+    let (leader, first) = (&world.nodes[&1], world.nodes[&3].view().decided.next());
+    let decided = leader.view().decided;
+    let entries = (first.get()..=decided.get()).map(|slot| leader.decided_entry(Slot::new(slot)));
+    let entries = entries.map(|entry| entry.unwrap().clone()).collect();
+    let (from, boot) = leader.identity();
+    let message = Message::Decided {
+        first,
+        entries,
+        decided,
+    };
+    world.step(
+        3,
+        Input::Peer {
+            from,
+            boot,
+            message,
+        },
+    );
+    assert_eq!(world.nodes[&3].view().decided, decided);
+    assert!(held(&world, 3) <= ROUND_MAX);
+    assert!(longest_round(&mut world, 3, FLOOD) <= ROUND_MAX);
+}
+
+/// A release is a short command, however many locks it frees.
+#[test]
+fn an_entry_has_few_commands_with_many_keys() {
+    let claim = |nth| {
+        let part = |key| Part {
+            key: Key::from_path(&format!("{nth}/{key}")).unwrap(),
+            mode: Mode::Exclusive,
+        };
+        let parts = Parts::new((0..64).map(part).collect()).unwrap();
+        Ask::Acquire(Acquire::of(parts, Life::Static))
+    };
+    let mut world = started(1);
+    let tags = ask_at_once(&mut world, (0..100).map(claim));
+    assert!(held(&world, 1) <= 2048 && longest_round(&mut world, 1, 6400) <= 2048);
+    let releases = tags.iter().map(|tag| Ask::release(proof(&world, *tag)));
+    let releases: Vec<Ask> = releases.collect();
+    ask_at_once(&mut world, releases.into_iter());
+    assert!(held(&world, 1) >= 6400 - 2048 && longest_round(&mut world, 1, 0) <= 2048);
+}
+
+#[test]
+fn a_renewal_and_a_claim_of_another_zone_overtake_a_flood_that_keeps_its_order() {
+    let mut world = started(1);
+    let lease = world.ask(1, Client::None, acquire("lease", 0));
+    let (proof, ttl_ms) = (proof(&world, lease), None);
+    let flood = flood(&mut world);
+    // Rounds without a tick, in which the flood must stay in the queue.
+    (0..4).for_each(|_| world.step(1, Input::Flush));
+    let renewal = world.ask(1, Client::None, Ask::Renew { proof, ttl_ms });
+    let (claim, mut input) = world.request(Client::None, acquire("other", 0));
+    if let Input::Request { request, .. } = &mut input {
+        request.zone = ZoneId::new(1);
+    }
+    world.step(1, input);
+    longest_round(&mut world, 1, FLOOD + 2);
+    let answered: Vec<Tag> = world.replies.iter().map(|(_, tag, _)| *tag).collect();
+    assert!(matches!(world.answer(renewal), Answer::Renewed { .. }));
+    assert!(matches!(world.answer(claim), Answer::Granted(_)));
+    let early = &answered[..FLOOD / 2 + 8];
+    assert!(early.contains(&renewal) && early.contains(&claim));
+    let of_flood = answered
+        .iter()
+        .filter(|tag| ![lease, renewal, claim].contains(tag));
+    assert!(of_flood.eq(&flood));
+}
