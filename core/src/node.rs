@@ -267,12 +267,12 @@ impl Node {
             machine.expect(log_bytes);
         }
         let (config, decided) = (replica.config().clone(), replica.decided());
-        let levels = Levels::new(machine.level());
         assert!(
             decided >= config.membership().base(),
             "an epoch began here when all of the one before was durable (rule 29)"
         );
         let mut node = Self {
+            levels: Levels::new(machine.level()),
             replica,
             machine,
             applying: Applying::default(),
@@ -289,7 +289,6 @@ impl Node {
             rates: Rates::default(),
             wrong_proofs: Alarms::default(),
             attached: Attached::default(),
-            levels,
             earlier: Earlier::default(),
             led: Led::default(),
             proofs: Proofs::new(secrets),
