@@ -1,7 +1,10 @@
 /* A library to preload. Each sync takes as many milliseconds as the file $SLOW_DISK says at the moment, and no
- * time without that file. Nothing is synced, so the machine's own disk does not matter. */
+ * time without that file. Nothing is synced, so the machine's own disk does not matter. A read at an offset hangs while
+ * the file $HUNG_READS exists, and adds a byte to it. */
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -33,3 +36,18 @@ int fdatasync(int fd) {
 }
 
 int fsync(int fd) { return fdatasync(fd); }
+
+ssize_t pread64(int fd, void *bytes, size_t len, off_t offset) {
+    const char *path = getenv("HUNG_READS");
+    int hung = open(path, O_WRONLY | O_APPEND);
+    if (hung >= 0) {
+        if (write(hung, ".", 1) != 1) {
+            abort();
+        }
+        close(hung);
+        while (access(path, F_OK) == 0) {
+            usleep(10000);
+        }
+    }
+    return syscall(SYS_pread64, fd, bytes, len, offset);
+}

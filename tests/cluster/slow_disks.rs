@@ -3,6 +3,7 @@
 use rustix::process::Signal;
 use std::collections::BTreeSet;
 use std::fs;
+use std::path::PathBuf;
 use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -33,20 +34,16 @@ type Case = (u64, usize, Fault);
 /// Three servers with fast disks, and their numbers: the leader first.
 fn start() -> (Members, [usize; 3]) {
     let mut members = Members::new(3);
-    let library = members.path().join("slow_disk.so");
     let source = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/../../tests/cluster/slow_disk.c"
     );
     let mut compiler = Command::new("cc");
     compiler.args(["-shared", "-fPIC", source, "-o"]);
-    let built = compiler.arg(&library).status();
+    let built = compiler.arg(library(&members)).status();
     assert!(built.expect("cc runs").success(), "cc builds {source}");
     for member in 1..=3 {
-        let mut command = members.command(member);
-        command.env("LD_PRELOAD", &library);
-        command.env("SLOW_DISK", members.path().join(format!("{member}.ms")));
-        members.start_by(member, &mut command);
+        start_member(&mut members, member);
     }
     members.leader(PATIENCE);
     for member in 1..=3 {
@@ -54,6 +51,23 @@ fn start() -> (Members, [usize; 3]) {
     }
     let leader = members.leader(PATIENCE);
     (members, [leader, leader % 3 + 1, (leader + 1) % 3 + 1])
+}
+
+fn library(members: &Members) -> PathBuf {
+    members.path().join("slow_disk.so")
+}
+
+/// The reads of `member` hang while this file exists. It grows when one begins to.
+fn hung_reads(members: &Members, member: usize) -> PathBuf {
+    members.path().join(format!("{member}.reads"))
+}
+
+fn start_member(members: &mut Members, member: usize) {
+    let mut command = members.command(member);
+    command.env("LD_PRELOAD", library(members));
+    command.env("SLOW_DISK", members.path().join(format!("{member}.ms")));
+    command.env("HUNG_READS", hung_reads(members, member));
+    members.start_by(member, &mut command);
 }
 
 fn set_sync_ms(members: &Members, member: usize, ms: u64) {
@@ -158,4 +172,37 @@ fn a_leader_whose_disk_hangs_steps_aside_and_still_answers() {
     set_sync_ms(&members, leader, 0);
     members.kill(first);
     keeps_a_leader(&members, leader, "recovered");
+}
+
+#[test]
+fn a_leader_whose_read_of_old_entries_hangs_steps_aside() {
+    let (mut members, [one, other, behind]) = start();
+    members.kill(behind);
+    // After a restart only the last 256 entries or fewer are in memory.
+    for number in 0..300 / GRANTS_IN_A_ROW {
+        keeps_a_leader(&members, one, &format!("missed/{number}"));
+    }
+    for member in [one, other] {
+        members.kill(member);
+        start_member(&mut members, member);
+        wait_until("it listens", || members.state(member, PATIENCE).is_some());
+        keeps_a_leader(&members, member, &format!("again/{member}"));
+    }
+    let leader = members.leader(PATIENCE);
+    let missed = members.state(leader, PATIENCE).expect("it answers").applied;
+    // The other one hangs too at first, so that the follower cannot do without the leader.
+    let files = [leader, one + other - leader].map(|member| hung_reads(&members, member));
+    for file in &files {
+        fs::write(file, "").expect("there is room");
+    }
+    start_member(&mut members, behind);
+    wait_until("the leader reads", || {
+        fs::metadata(&files[0]).expect("it exists").len() > 0
+    });
+    fs::remove_file(&files[1]).expect("it exists");
+    members.leader_but(leader, PATIENCE);
+    wait_until("the follower catches up", || {
+        let state = members.state(behind, PATIENCE);
+        state.is_some_and(|state| state.applied >= missed)
+    });
 }

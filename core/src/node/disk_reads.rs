@@ -220,6 +220,7 @@ impl Node {
 
     fn read_log(&mut self, reader: ReadFor, from: Slot) {
         self.disk_reads.reading = Some((reader, from));
+        self.replica.on_read_begun(self.now);
         let upto = self.disk_reads.settled.upto;
         self.out.push(Output::Load { from, upto });
     }
@@ -249,6 +250,7 @@ impl Node {
             return;
         };
         assert!(first == from, "the log answers what it was asked");
+        self.replica.on_read_ended();
         match reader {
             ReadFor::Peer(peer) => {
                 // A snapshot may have been installed meanwhile. The log below it is not reliable

@@ -189,6 +189,8 @@ struct World {
     tags: u64,
     /// A server whose disk no longer syncs.
     hung: Option<u64>,
+    /// A server whose reads of the log never end.
+    hung_reads: Option<u64>,
     /// A server that learns decided entries only from accepts.
     learns_nothing: Option<u64>,
     /// Which messages of a server are lost.
@@ -238,6 +240,7 @@ impl World {
             given: Vec::new(),
             tags: 0,
             hung: None,
+            hung_reads: None,
             learns_nothing: None,
             is_lost: |_, _| false,
             slowness: slowness::Slowness::default(),
@@ -325,6 +328,7 @@ impl World {
                         inputs.push_back(Input::Promised { ballot });
                     }
                     Output::StoreLevel { level } => inputs.extend(disk.store_level(level)),
+                    Output::Load { .. } if self.hung_reads == Some(node) => {}
                     Output::Load { from, upto } => {
                         let entries = disk.load(from, upto);
                         inputs.push_back(Input::Loaded {

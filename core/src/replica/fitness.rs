@@ -12,6 +12,9 @@ use serde::{Deserialize, Serialize};
 
 /// A disk hangs if a record is not durable after this time.
 const HANGS: Duration = Duration::from_millis(250);
+/// A disk also hangs if a read of the log has not ended after this time. It is longer, since a read
+/// is large, and usually only a follower waits for it.
+const READ_HANGS: Duration = Duration::from_secs(2);
 /// A disk is slow compared with another one if it takes this many times as long, and [`SLOW_BY`]
 /// more. So two servers cannot pass the lead back and forth: each would have to be this much slower
 /// than the other.
@@ -46,7 +49,8 @@ pub struct Fitness {
     pub space: Space,
     /// Whether it is about to stop.
     pub stops: bool,
-    /// The recent time that its disk takes to make a record durable, in microseconds.
+    /// The recent time that its disk takes to make a record durable, or for which a read has hung, in
+    /// microseconds.
     pub disk_us: u32,
 }
 
@@ -79,6 +83,8 @@ pub(super) struct DiskPace {
     /// The last sample if the disk hung for it, and otherwise zero. The mean needs many samples to
     /// show that every sync is slow.
     last_hang: Duration,
+    /// When the read of the log began that is in progress.
+    reads_since: Option<HostTime>,
 }
 
 impl DiskPace {
@@ -114,6 +120,23 @@ impl DiskPace {
             self.mean
         }
     }
+
+    fn write_time(&self, now: HostTime) -> Duration {
+        self.takes(now).max(self.last_hang)
+    }
+
+    /// Whether a write hangs, or the last one did.
+    pub(super) fn writes_very_slowly(&self, now: HostTime) -> bool {
+        self.write_time(now) >= HANGS
+    }
+
+    /// For how long a read has been in progress if it hangs, and otherwise zero.
+    fn read_hang(&self, now: HostTime) -> Duration {
+        let waits = self.reads_since.map(|at| now.since(at));
+        waits
+            .filter(|waits| *waits >= READ_HANGS)
+            .unwrap_or_default()
+    }
 }
 
 impl Replica {
@@ -123,6 +146,17 @@ impl Replica {
         if space != Space::Enough {
             self.unpin_snapshots();
         }
+    }
+
+    /// Notes that a read of the log begins. Followers ask the leader for what they missed, so a leader
+    /// whose read hangs must make way.
+    pub const fn on_read_begun(&mut self, now: HostTime) {
+        self.disk.reads_since = Some(now);
+    }
+
+    /// Notes that the read of the log has ended.
+    pub const fn on_read_ended(&mut self) {
+        self.disk.reads_since = None;
     }
 
     /// The free space on this server's disk, as its host reported it last.
@@ -137,7 +171,8 @@ impl Replica {
 
     /// This server's own fitness, for its pongs.
     pub(super) fn fitness(&self) -> Fitness {
-        let takes = self.disk.takes(self.now).max(self.disk.last_hang);
+        let (disk, now) = (&self.disk, self.now);
+        let takes = disk.write_time(now).max(disk.read_hang(now));
         Fitness {
             hears_quorum: self.hears_quorum(),
             space: self.space,

@@ -224,8 +224,9 @@ impl Replica {
         let faster = |peer: &Peer| mine.is_slow_beside(peer.fitness);
         // If all disks become slow together, the last pongs do not show it yet. So the successor must
         // have stored what this disk hangs on.
+        let needs_proof = self.disk.writes_very_slowly(self.now);
         if let Some((successor, _)) = self.best(faster)
-            && (!mine.is_very_slow() || self.role.leading()?.lag(successor) == Some(0))
+            && (!needs_proof || self.role.leading()?.lag(successor) == Some(0))
         {
             return Some((successor, Why::Disk));
         }

@@ -110,3 +110,33 @@ fn a_leader_does_not_wait_for_ever_for_a_disk_of_its_majority() {
     world.run(MS * 200);
     assert!(world.leaders().is_empty());
 }
+
+/// Server 3 returns, and needs entries that only the logs of the others have. Under load it always
+/// asks the leader, and no successor has every entry at any moment.
+#[test]
+fn a_leader_steps_aside_if_and_only_if_its_read_of_old_entries_hangs() {
+    for (hung_reads, leader) in [(None, 1), (Some(1), 2)] {
+        let mut limits = Limits::default();
+        limits.window.slots_max = 8;
+        let mut world = World::limited(3, None, limits);
+        world.run(MS * 1_000);
+        world.stretch(MS * 10);
+        let load = |world: &mut World, ms: u32| {
+            for _ in 0..ms / 10 {
+                world.ask(2, Client::None, acquire("a", 0));
+                world.run(MS * 10);
+            }
+        };
+        world.isolate(3);
+        load(&mut world, 300);
+        let missed = world.nodes[&1].view().applied;
+        world.hung_reads = hung_reads;
+        world.cut.clear();
+        world.notes.clear();
+        load(&mut world, 1_800);
+        assert_eq!(changes(&world), 0, "{hung_reads:?}");
+        load(&mut world, 1_200);
+        assert_eq!(world.leader(), leader);
+        assert!(world.nodes[&3].view().applied > missed, "{hung_reads:?}");
+    }
+}
