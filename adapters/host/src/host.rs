@@ -265,10 +265,13 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
             let began = clock::now();
             self.round()?;
             // The sync of a fast disk is part of the round.
-            while standby::has_call() {
+            if standby::has_call() {
                 standby::make_call().await;
                 self.take_synced()?;
                 self.round()?;
+                // Each sync may cause another, as when a single server ends many leases. So the
+                // result of this one waits until other tasks and inputs have had their turn.
+                standby::make_call().await;
             }
             self.metrics.longest_round.observe(began, clock::now());
             if self.may_go() {

@@ -19,7 +19,7 @@ use tenure_core::node::input::Input;
 use tenure_core::node::output::{Halt, Output};
 use tenure_core::replica::record::Record;
 use tenure_core::time::HostTime;
-use tenure_rt::{lock, select, standby};
+use tenure_rt::{lock, select, standby, yield_now};
 
 /// A node that requests what the test asks for, and records the results.
 struct Script(Events, Receiver<Output>);
@@ -27,14 +27,24 @@ struct Script(Events, Receiver<Output>);
 impl Steps for Script {
     fn step(&mut self, _: HostTime, input: Input, out: &mut Vec<Output>) {
         match input {
-            Input::Link { .. } => {
+            Input::Link { up: true, .. } => {
                 out.extend(self.1.try_iter());
                 self.0.add("link");
+            }
+            // Begins a chain: each further output follows when the one before is durable.
+            Input::Link { up: false, .. } => {
+                out.extend(self.1.try_recv());
+                self.0.add("chain");
             }
             Input::Promised { .. } => self.0.add("done promise"),
             Input::LevelStored { .. } => self.0.add("done level"),
             Input::Loaded { .. } => self.0.add("done load"),
-            Input::Durable { .. } => self.0.add("done sync"),
+            Input::Durable { .. } => {
+                if self.0.count("chain") == 1 {
+                    out.extend(self.1.try_recv());
+                }
+                self.0.add("done sync");
+            }
             _ => {}
         }
     }
@@ -201,6 +211,32 @@ fn the_loop_runs_while_any_job_hangs() {
         });
         assert!(ended.is_none(), "{job}: {ended:?}");
     }
+}
+
+#[test]
+fn tasks_and_inputs_get_their_turn_in_a_chain_of_fast_syncs() {
+    const SYNCS: usize = 100;
+    let ended = run(async |rig| {
+        for _ in 0..SYNCS {
+            rig.want.send(output("sync")).expect("the node lives");
+            rig.results.send(Ok(())).expect("the disk lives");
+        }
+        let (events, sender) = (rig.events.clone(), rig.sender.clone());
+        let task = tenure_rt::spawn(async move {
+            for next in ["done sync", "chain"] {
+                let linked = sender.link(NodeId::new(2), false).await;
+                linked.expect("the host runs");
+                let before = events.count(next);
+                while events.count(next) == before {
+                    yield_now().await;
+                }
+            }
+            events.count("done sync")
+        });
+        let syncs = task.await.expect("no panic");
+        assert!(syncs < 10, "{syncs} syncs");
+    });
+    assert!(ended.is_none(), "{ended:?}");
 }
 
 #[test]
