@@ -138,6 +138,8 @@ pub const COMMIT_STALL: Duration = Duration::from_secs(2);
 /// How long a candidate or a leader waits for slow disks of its majority (rule 48). A promise takes
 /// four syncs.
 pub const DISK_PATIENCE: Duration = Duration::from_secs(8);
+/// How long the sync of a fast disk may hold up the node. Then a standby thread runs it.
+pub const SYNC_BLOCKS_MAX: Duration = Duration::from_millis(10);
 /// How long a forwarded command may be missing from the log before it is forwarded again.
 pub const FORWARD_RETRY: Duration = Duration::from_millis(250);
 /// How long the leader may answer no ping before a follower holds back its commands.

@@ -35,6 +35,7 @@ mod bytes;
 pub mod damage;
 pub mod end;
 pub mod index;
+pub mod pace;
 mod record;
 pub mod recovery;
 mod seal;

@@ -1,5 +1,6 @@
 //! The plan of a run, which a seed draws: the servers, the faults and their strength, and the load.
 
+mod costs;
 mod elections;
 mod lists;
 mod members;
@@ -158,6 +159,12 @@ pub struct HostKnobs {
     pub sync_error_ppm: u64,
     /// The mean duration of one round of the loop.
     pub round_mean: Nanos,
+    /// The additional time of a round for each unit of `Node::work`.
+    #[serde(default)]
+    pub work_price: Nanos,
+    /// Whether the node waits for the syncs of a fast disk, and a slow disk holds up reads.
+    #[serde(default)]
+    pub disk_blocks: bool,
     /// The most inputs in one round.
     pub inputs_max: usize,
     /// How often a chunk of a snapshot is dropped because too many wait, in parts of a million.
@@ -406,6 +413,7 @@ impl Plan {
                 plan.trouble(SECOND, &[(Fault::BlackHole, 3), (Fault::Mend, 1)]);
             }
         }
+        plan.draw_costs(scenario, seed);
         plan.draw_lists(seed);
         plan
     }
@@ -459,6 +467,8 @@ impl Plan {
                 sync_error_ppm: 0,
                 name_crash_ppm: 0,
                 round_mean: 10_000,
+                work_price: 0,
+                disk_blocks: false,
                 chunk_drop_ppm: 0,
                 inputs_max: 64,
                 shuffle: false,

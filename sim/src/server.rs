@@ -5,6 +5,7 @@ mod boot;
 mod door;
 mod snapshots;
 mod storage;
+mod waits;
 
 use crate::Nanos;
 use crate::clock::Clock;
@@ -28,6 +29,7 @@ use tenure_core::node::output::Output;
 use tenure_core::node::{Node, Secrets};
 use tenure_core::replica::record::Recovered;
 use tenure_core::time::HostTime;
+use tenure_core::wal::pace::SlowSyncDetector;
 
 pub use boot::Opening;
 pub use door::{Lost, first_incarnation};
@@ -38,6 +40,9 @@ pub const CLUSTER: ClusterId = ClusterId(*b"simulated world.");
 
 /// The number of sites.
 pub const SITES: usize = 3;
+
+/// The longest time that a slow disk takes for an operation.
+const SLOW_DISK_MAX: Nanos = 4_000_000_000;
 
 /// The node number of the `index`-th server.
 pub fn node_id(index: usize) -> NodeId {
@@ -131,8 +136,15 @@ pub struct Process {
     pub is_full: bool,
     /// When the next round is scheduled.
     pub run_at: Option<Nanos>,
-    /// The process is busy with a round, or paused, until then.
+    /// The process is busy with a round or a sync, or paused, until then.
     pub busy_until: Nanos,
+    /// The time for the counted work of its last round.
+    work_took: Nanos,
+    syncs: SlowSyncDetector,
+    /// The result of the read of the log that is in progress.
+    loading: Option<Input>,
+    /// The same, for a snapshot.
+    loading_chunk: Option<Input>,
     /// When the process lost its leader, if it has none.
     pub leaderless_since: Option<Nanos>,
     reign: Option<Reign>,
@@ -305,6 +317,7 @@ impl Server {
     pub fn mend_disk(&mut self) {
         let knobs = Rc::make_mut(&mut self.knobs);
         (knobs.slow_sync_ppm, knobs.chunk_drop_ppm) = (0, 0);
+        knobs.mend_price();
         self.sync_factor = 1;
         self.hangs_until = 0;
         self.slow_disk_until = 0;
@@ -340,7 +353,7 @@ impl Server {
         delay += self.slowness();
         if self.rand.chance(self.knobs.slow_sync_ppm) || now < self.slow_disk_until {
             *slow = true;
-            delay = delay.saturating_mul(1_000).min(4_000_000_000);
+            delay = delay.saturating_mul(1_000).min(SLOW_DISK_MAX);
         }
         let hangs = self.hangs_until.saturating_sub(self.round_at);
         delay.saturating_mul(self.sync_factor).max(hangs)
@@ -386,6 +399,10 @@ impl Server {
             is_full: false,
             run_at: None,
             busy_until: now,
+            work_took: 0,
+            syncs: SlowSyncDetector::default(),
+            loading: None,
+            loading_chunk: None,
             leaderless_since: Some(now),
             reign: None,
         }));
@@ -414,6 +431,7 @@ impl Server {
         let Life::Up(process) = &mut self.life else {
             return Vec::new();
         };
+        let work_before = process.node.work();
         let mut outputs = Vec::new();
         let inputs: Vec<Input> = {
             let many = process.inbox.len().min(take);
@@ -438,13 +456,14 @@ impl Server {
         }
         process.node.step(local, Input::Flush, &mut outputs);
         process.wakes_at = process.node.wake_at();
+        process.work_took = (process.node.work() - work_before) * self.knobs.work_price;
         process.is_full = process.knows_full && told.is_none();
         process.knows_full = told.unwrap_or(process.knows_full);
         // With a tiny queue a leader refuses its own commands again and again.
         if self.knobs.limits.proposals.is_none() {
             process.note_reign(local);
         }
-        process.busy_until = now + round;
+        process.busy_until = now + round + process.work_took;
         outputs
     }
 

@@ -4,6 +4,8 @@
 
 mod clients;
 mod effects;
+#[cfg(test)]
+mod tests;
 
 use crate::Nanos;
 use crate::checkers::Checkers;
@@ -63,6 +65,7 @@ fn knobs() -> HostKnobs {
     knobs.sync_min = 1;
     knobs.sync_mean = 1;
     knobs.round_mean = 1;
+    (knobs.work_price, knobs.disk_blocks) = (0, false);
     knobs.inputs_max = 1_000;
     knobs.segment_bytes = 1 << 20;
     knobs.snapshots.bytes = NEVER;

@@ -12,6 +12,7 @@ use crate::metrics::Syncs;
 use std::io;
 use std::time::Duration;
 use tenure_core::ids::RecordNo;
+use tenure_core::wal::pace::SlowSyncDetector;
 use tenure_rt::clock;
 
 /// The thread on which groups are synced.
@@ -25,15 +26,6 @@ pub enum SyncMode {
     /// Always a separate thread.
     Thread,
 }
-
-/// A disk counts as slow if its syncs take longer than this.
-const SLOW: Duration = Duration::from_micros(200);
-/// A slow disk counts as fast again below this. The gap avoids frequent changes.
-const FAST: Duration = Duration::from_micros(140);
-/// How many syncs are considered.
-const RECENT: usize = 128;
-/// A single sync of this length makes the disk slow at once, since the loop has waited for it.
-const STALL: Duration = Duration::from_millis(10);
 
 impl SyncMode {
     /// Where the jobs run that are no syncs of the log.
@@ -81,7 +73,7 @@ impl Syncer {
     ) -> io::Result<Option<RecordNo>> {
         assert!(self.is_idle(), "one group is synced at a time");
         self.through = through;
-        match (group.pace(), self.mode, self.recent.is_slow) {
+        match (group.pace(), self.mode, self.recent.is_slow()) {
             (Some(pace), ..) => self.thread.expect(async move {
                 clock::sleep(pace).await;
                 timed(group)
@@ -124,86 +116,4 @@ fn timed(group: impl Group) -> io::Result<Duration> {
     let begin = clock::now();
     group.sync()?;
     Ok(clock::now().since(begin))
-}
-
-/// The durations of the last syncs.
-#[derive(Default)]
-struct SlowSyncDetector {
-    durations: Vec<Duration>,
-    next: usize,
-    is_slow: bool,
-}
-
-impl SlowSyncDetector {
-    fn note(&mut self, duration: Duration) {
-        if self.durations.len() < RECENT {
-            self.durations.push(duration);
-        } else {
-            self.durations[self.next] = duration;
-        }
-        self.next = (self.next + 1) % RECENT;
-        // The first few decide at once, so that a slow disk does not delay 128 groups.
-        let due = self.next.is_multiple_of(32) || self.durations.len() <= 4;
-        if due {
-            self.judge();
-        }
-        self.is_slow |= duration >= STALL;
-    }
-
-    /// Uses the 99th percentile: two of 128 syncs may be slow, which is normal on a busy machine.
-    fn judge(&mut self) {
-        let mut sorted = self.durations.clone();
-        sorted.sort_unstable();
-        let place = (sorted.len() * 99).div_ceil(100).saturating_sub(1);
-        let p99 = sorted.get(place).copied().unwrap_or_default();
-        let limit = if self.is_slow { FAST } else { SLOW };
-        self.is_slow = p99 > limit;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{RECENT, SlowSyncDetector};
-    use std::time::Duration;
-
-    #[test]
-    fn a_disk_is_slow_when_its_syncs_are_and_fast_when_they_are_again() {
-        let mut recent = SlowSyncDetector::default();
-        for _ in 0..RECENT {
-            recent.note(Duration::from_micros(30));
-        }
-        assert!(!recent.is_slow);
-        for _ in 0..RECENT {
-            recent.note(Duration::from_micros(900));
-        }
-        assert!(recent.is_slow);
-        for _ in 0..RECENT {
-            recent.note(Duration::from_micros(170));
-        }
-        assert!(recent.is_slow, "between the limits nothing changes");
-        for _ in 0..RECENT {
-            recent.note(Duration::from_micros(100));
-        }
-        assert!(!recent.is_slow);
-    }
-
-    #[test]
-    fn one_sync_that_stalls_makes_the_disk_slow_at_once() {
-        let mut recent = SlowSyncDetector::default();
-        for _ in 0..RECENT {
-            recent.note(Duration::from_micros(30));
-        }
-        recent.note(Duration::from_millis(50));
-        assert!(recent.is_slow);
-    }
-
-    #[test]
-    fn one_slow_sync_of_a_hundred_changes_nothing() {
-        let mut recent = SlowSyncDetector::default();
-        for turn in 0..10 * RECENT {
-            let slow = turn % RECENT == 7;
-            recent.note(Duration::from_micros(if slow { 5_000 } else { 30 }));
-            assert!(turn < RECENT || !recent.is_slow);
-        }
-    }
 }

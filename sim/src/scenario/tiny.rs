@@ -19,6 +19,8 @@ pub struct TinyLimits {
     pub waiters: Option<usize>,
     /// The reads that wait for a round, at one server, and at the leader for all servers.
     pub reads: Option<usize>,
+    /// The budget of a round for each lane of reads.
+    pub read_work: Option<usize>,
     /// The slots that a leader has proposed and that are not decided yet.
     pub open_slots: Option<usize>,
     /// The bytes in these slots.
@@ -74,10 +76,13 @@ impl TinyLimits {
             let drawn = rand.log_uniform(low, high);
             rand.chance(each_ppm).then_some(drawn as usize)
         };
+        let (commands, waiters, reads) = (some(1, 64), some(1, 64), some(1, 64));
         Self {
-            commands: some(1, 64),
-            waiters: some(1, 64),
-            reads: some(1, 64),
+            commands,
+            waiters,
+            reads,
+            // Each slice of a search then visits one record.
+            read_work: reads.map(|_| 1),
             open_slots: some(1, 64),
             open_bytes: some(1, 16 << 10),
             proposals: some(1, 64),
@@ -154,8 +159,7 @@ impl HostKnobs {
             commands: tiny.commands.unwrap_or(queues.commands),
             waiters: tiny.waiters.unwrap_or(queues.waiters),
             reads: tiny.reads.unwrap_or(queues.reads),
-            // Each slice of a search then visits one record.
-            read_work: tiny.reads.map_or(queues.read_work, |_| 1),
+            read_work: tiny.read_work.unwrap_or(queues.read_work),
             // Each round then applies one entry.
             apply_work: tiny.reads.map_or(queues.apply_work, |_| 1),
         };

@@ -36,6 +36,8 @@ pub enum DiskDone {
     Snapshot,
     /// A read of the log.
     Load,
+    /// A read of a snapshot chunk.
+    LoadChunk,
 }
 
 /// A disk operation, and when it will be done.
@@ -89,8 +91,6 @@ pub struct Storage {
     waits_for_room: bool,
     /// What the node was last told about free space.
     space: Space,
-    /// The result of the read that is in progress.
-    loading: Option<Input>,
 }
 
 /// The number of segments to keep ahead, including one for emergencies.
@@ -113,7 +113,6 @@ impl Storage {
             ahead: 0,
             waits_for_room: false,
             space: Space::Enough,
-            loading: None,
         }
     }
 
@@ -257,7 +256,9 @@ impl Server {
                 empty,
             });
         }
-        Some(self.sync_ends(now, DiskDone::Group, marks))
+        let (ends, done) = self.sync_ends(now, DiskDone::Group, marks);
+        self.wait_for_sync(now, ends, marks);
+        Some((ends, done))
     }
 
     /// Draws when a sync that begins now will end.
@@ -365,16 +366,6 @@ impl Server {
         process.map_or_else(Vec::new, |process| process.storage.load(disk, from, upto))
     }
 
-    /// Passes loaded entries to the node later. The host reads on another thread, so the node runs on
-    /// meanwhile, also while the disk hangs.
-    pub fn delay_load(&mut self, now: Nanos, first: Slot, entries: Vec<Entry>) -> Option<Stored> {
-        let at = (now + self.knobs.sync_min).max(self.hangs_until);
-        let loading = &mut self.process()?.storage.loading;
-        let open = loading.replace(Input::Loaded { first, entries });
-        assert!(open.is_none(), "the log is read one piece at a time");
-        Some((at, DiskDone::Load))
-    }
-
     /// An operation on the disk of a running process is done. Returns the next one that it began.
     pub(super) fn stored(
         &mut self,
@@ -396,7 +387,12 @@ impl Server {
             }
             DiskDone::Load => {
                 let process = self.process()?;
-                process.inbox.extend(process.storage.loading.take());
+                process.inbox.extend(process.loading.take());
+                None
+            }
+            DiskDone::LoadChunk => {
+                let process = self.process()?;
+                process.inbox.extend(process.loading_chunk.take());
                 None
             }
             DiskDone::Snapshot => self.snapshot_done(now, checkers, marks),

@@ -59,6 +59,13 @@ impl Stage {
 
     /// A client reads the lock at a server.
     pub fn read(&mut self, client: &str, number: usize) {
+        self.note(number - 1, &format!("{client} asks who holds the lock"));
+        self.send_query(client, number, Query::Inspect { key: self.key() });
+        self.settle();
+    }
+
+    /// Puts a client's query into the inbox of a server.
+    pub(super) fn send_query(&mut self, client: &str, number: usize, query: Query) {
         let conn = self.client(client);
         let request = Request {
             zone: ZoneId::new(0),
@@ -69,12 +76,10 @@ impl Stage {
             from: None,
             claimant: None,
             timing: Timing::default(),
-            ask: Ask::Read(Query::Inspect { key: self.key() }),
+            ask: Ask::Read(query),
         };
-        self.note(number - 1, &format!("{client} asks who holds the lock"));
         let tag = Tag { conn, request: 2 };
         self.hand(number - 1, Input::Request { tag, request });
-        self.settle();
     }
 
     fn key(&self) -> Key {

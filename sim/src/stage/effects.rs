@@ -72,8 +72,9 @@ impl Stage {
 
     fn run_one(&mut self) -> bool {
         let has_input = |index: &usize| {
-            let process = self.servers[*index].process_ref();
-            process.is_some_and(|process| !process.inbox.is_empty())
+            let server = &self.servers[*index];
+            let process = server.process_ref();
+            process.is_some_and(|process| !process.inbox.is_empty()) && !server.is_working(self.now)
         };
         let Some(index) = (0..self.servers.len()).find(has_input) else {
             return false;

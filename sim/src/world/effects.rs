@@ -7,7 +7,7 @@ use crate::checkers::Checkers;
 use crate::load::ZONE;
 use crate::marks::Mark;
 use crate::net::Frame;
-use crate::scenario::SECOND;
+use crate::scenario::{MS, SECOND};
 use crate::server::{DiskDone, index_of, node_id};
 use std::collections::{BTreeMap, VecDeque};
 use tenure_core::ids::NodeId;
@@ -70,6 +70,8 @@ impl World {
         let is_starved = late > ELECTION_TIMEOUT.as_nanos() as crate::Nanos;
         self.marks.sometimes(is_starved, Mark::ClockStarved);
         let outputs = server.round(now);
+        let is_costly = server.is_working(now + MS);
+        self.marks.sometimes(is_costly, Mark::CostlyRound);
         self.rounds += 1;
         let audit = self.rounds.is_multiple_of(AUDIT_EVERY);
         self.watch(index, &outputs, audit);

@@ -54,7 +54,10 @@ impl World {
                     index: chunk,
                     bytes,
                 };
-                return self.tell(index, loaded);
+                match server.delay_chunk(now, loaded) {
+                    Ok(begun) => Some(begun),
+                    Err(loaded) => return self.tell(index, *loaded),
+                }
             }
             Output::Send { .. }
             | Output::Reply { .. }

@@ -8,11 +8,12 @@ use std::sync::Mutex;
 use std::task::{Context, Poll, Waker};
 use std::thread::{self, Thread};
 use std::time::Duration;
+use tenure_core::limits::SYNC_BLOCKS_MAX;
 use tokio::runtime::Runtime;
 
 /// How often the standby thread looks at the main one. It takes over if it finds the same call
 /// twice.
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const LOOK_EVERY: Duration = SYNC_BLOCKS_MAX.checked_div(2).expect("2 is not zero");
 /// After this many looks without a call it sleeps until the next call, which then pays for waking it.
 const IDLE_LOOKS_MAX: u32 = 400;
 
