@@ -37,6 +37,7 @@ mod rotation;
 mod seats;
 mod secure;
 mod slow_disks;
+mod stalls_bench;
 mod status;
 mod stop;
 mod tls;

@@ -5,14 +5,15 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 /// The path of the program `tenure`, which cargo builds before the tests and benchmarks of its
-/// package.
+/// package. `TENURE_PROGRAM` names another build.
 ///
 /// # Panics
 ///
 /// Another package calls this.
 pub fn tenure() -> &'static Path {
     static PATH: LazyLock<PathBuf> = LazyLock::new(|| {
-        let path = std::env::var_os("CARGO_BIN_EXE_tenure");
+        let other = std::env::var_os("TENURE_PROGRAM");
+        let path = other.or_else(|| std::env::var_os("CARGO_BIN_EXE_tenure"));
         path.expect("cargo tells its path to the tests of tenure-cli")
             .into()
     });

@@ -112,9 +112,38 @@ impl Native {
     ///
     /// The connection is broken.
     pub fn say(&mut self, id: RequestId, client: &Client, ask: &Ask) -> io::Result<()> {
+        self.say_all([(id, client, ask)])
+    }
+
+    /// Sends requests in one write, without waiting for the answers.
+    ///
+    /// # Errors
+    ///
+    /// The connection is broken.
+    pub fn say_all<'a>(
+        &mut self,
+        requests: impl IntoIterator<Item = (RequestId, &'a Client, &'a Ask)>,
+    ) -> io::Result<()> {
         let mut out = BytesMut::new();
-        self.caller.ask(id, client, ask, &mut out);
+        for (id, client, ask) in requests {
+            self.caller.ask(id, client, ask, &mut out);
+        }
         self.stream.write_all(&out)
+    }
+
+    /// Sends a ping, and waits for the answer.
+    ///
+    /// # Errors
+    ///
+    /// The connection is broken, or the next message within `patience` is not that answer.
+    pub fn ping(&mut self, patience: Duration) -> io::Result<()> {
+        let mut out = BytesMut::new();
+        self.caller.ping(RequestId::new(1), &mut out);
+        self.stream.write_all(&out)?;
+        match self.hear(Instant::now() + patience)?.message {
+            ServerMessage::Pong => Ok(()),
+            other => Err(io::Error::other(format!("not asked for: {other:?}"))),
+        }
     }
 
     /// Sends raw bytes.

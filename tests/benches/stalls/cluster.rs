@@ -1,0 +1,143 @@
+//! The servers of a measurement, and what they and the kernel report about them.
+
+use super::connection::{Connection, PATIENCE};
+use serde_json::Value;
+use std::fs;
+use std::net::SocketAddr;
+use std::process::{self, Command};
+use std::thread;
+use std::time::{Duration, Instant};
+use tenure_tests::http::Http;
+use tenure_tests::members::Members;
+
+/// The pause between two questions for a server's status.
+const POLL_PAUSE: Duration = Duration::from_millis(20);
+
+pub(super) struct Cluster {
+    servers: Vec<Server>,
+    /// Dropping it ends the processes.
+    _members: Members,
+}
+
+pub(super) struct Server {
+    process: u32,
+    native: SocketAddr,
+    http: SocketAddr,
+}
+
+impl Cluster {
+    /// Starts servers, and waits until they use their highest level.
+    pub(super) fn start(count: usize, is_pinned: bool) -> Self {
+        let mut members = Members::new(count);
+        members.start_all();
+        let servers = (1..=count).map(|member| Server {
+            process: members.process(member).id(),
+            native: members.client(member),
+            http: members.http(member),
+        });
+        let cluster = Self {
+            servers: servers.collect(),
+            _members: members,
+        };
+        if is_pinned {
+            cluster.servers.iter().for_each(|it| pin(it.process, "0"));
+            pin(process::id(), "1");
+        }
+        cluster.wait_until("the highest level", |status| {
+            status["level"].is_u64() && status["level"] == status["program_level"]
+        });
+        cluster
+    }
+
+    pub(super) fn servers(&self) -> &[Server] {
+        &self.servers
+    }
+
+    pub(super) fn leader(&self) -> &Server {
+        let leads = |server: &&Server| server.status()["state"] == "leader";
+        poll("a leader", || self.servers.iter().find(leads))
+    }
+
+    /// The elections since the servers started.
+    pub(super) fn elections(&self) -> u64 {
+        let servers = self.servers.iter();
+        servers.map(|it| count(&it.status(), "elections_won")).sum()
+    }
+
+    /// Waits until the status of each server has fulfilled a condition.
+    pub(super) fn wait_until(&self, what: &str, is_so: impl Fn(&Value) -> bool) {
+        for server in &self.servers {
+            poll(what, || is_so(&server.status()).then_some(()));
+        }
+    }
+}
+
+impl Server {
+    pub(super) fn connect(&self) -> Connection {
+        self.connect_to_zone("")
+    }
+
+    pub(super) fn connect_to_zone(&self, zone: &str) -> Connection {
+        Connection::open(self.native, zone)
+    }
+
+    pub(super) fn connect_http(&self) -> Http {
+        Http::connect(self.http, PATIENCE).expect("it listens")
+    }
+
+    /// The answer to `GET /v1/server`, or null while the server starts.
+    pub(super) fn status(&self) -> Value {
+        let http = Http::connect(self.http, PATIENCE);
+        let answer = http.and_then(|mut http| http.ask("GET", "/v1/server", &[], PATIENCE));
+        let answer = answer.ok().filter(|answer| answer.status == 200);
+        answer.map_or(Value::Null, |answer| answer.json())
+    }
+
+    /// The file with the scheduler's counters for the thread that runs the node.
+    pub(super) fn main_schedstat(&self) -> String {
+        format!("/proc/{0}/task/{0}/schedstat", self.process)
+    }
+
+    /// The processor time of all threads. It is exact while they sleep.
+    pub(super) fn processor_time(&self) -> Duration {
+        let threads = fs::read_dir(format!("/proc/{}/task", self.process)).expect("it runs");
+        let nanos = threads.filter_map(|thread| {
+            let text = fs::read_to_string(thread.ok()?.path().join("schedstat")).ok()?;
+            text.split(' ').next()?.parse::<u64>().ok()
+        });
+        Duration::from_nanos(nanos.sum())
+    }
+
+    /// Anonymous memory, which leaves out the mapped log.
+    pub(super) fn memory_mb(&self) -> f64 {
+        let status = fs::read_to_string(format!("/proc/{}/status", self.process));
+        let status = status.expect("it runs");
+        let line = status.lines().find_map(|it| it.strip_prefix("RssAnon:"));
+        let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<f64>().ok());
+        kib.expect("the server runs") * 1024.0 / 1e6
+    }
+}
+
+/// A number of a server's status.
+pub(super) fn count(status: &Value, name: &str) -> u64 {
+    status[name].as_u64().expect("the server tells its status")
+}
+
+fn poll<T>(what: &str, find: impl Fn() -> Option<T>) -> T {
+    let until = Instant::now() + PATIENCE;
+    loop {
+        if let Some(found) = find() {
+            return found;
+        }
+        assert!(Instant::now() < until, "waited in vain for {what}");
+        thread::sleep(POLL_PAUSE);
+    }
+}
+
+/// Binds all threads of a process to one core.
+fn pin(process: u32, core: &str) {
+    let mut taskset = Command::new("taskset");
+    let output = taskset.args(["-acp", core, &process.to_string()]).output();
+    let output = output.expect("taskset is installed");
+    assert!(output.status.success(), "{output:?}");
+}

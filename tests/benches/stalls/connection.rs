@@ -1,0 +1,144 @@
+//! A native connection that sends one request or many, and checks the answers.
+
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+use tenure_core::ids::RequestId;
+use tenure_core::machine::answer::Answer;
+use tenure_core::machine::command::Client;
+use tenure_core::node::input::Ask;
+use tenure_core::wire::client::ServerMessage;
+use tenure_core::wire::codes;
+use tenure_tests::native::Native;
+
+/// How long a server may need for anything. A build that stalls shall still give figures.
+pub(super) const PATIENCE: Duration = Duration::from_secs(120);
+/// The most requests of a pipeline without an answer.
+const OPEN_MAX: usize = 512;
+
+pub(super) struct Connection {
+    native: Native,
+    last_id: u128,
+}
+
+impl Connection {
+    /// An empty `zone` is the default one.
+    pub(super) fn open(address: SocketAddr, zone: &str) -> Self {
+        let native = Native::connect(address, PATIENCE).expect("it listens");
+        Self {
+            native: native.in_zone(zone),
+            last_id: 0,
+        }
+    }
+
+    pub(super) fn ping(&mut self) {
+        self.native.ping(PATIENCE).expect("it answers");
+    }
+
+    /// Repeats a request until the server serves it. Returns the final answer.
+    pub(super) fn call(&mut self, ask: &Ask) -> ServerMessage {
+        let until = Instant::now() + PATIENCE;
+        loop {
+            let id = self.next_id();
+            let answered = self.native.ask(id, &Client::None, ask, PATIENCE);
+            let message = answered.expect("it answers").message;
+            if is_served(&message) {
+                return message;
+            }
+            assert!(Instant::now() < until, "never served: {message:?}");
+        }
+    }
+
+    /// Sends requests with many open at a time, and repeats each until the server serves it. A claim
+    /// that waits counts as served. Returns the last answer.
+    pub(super) fn pipeline(
+        &mut self,
+        mut requests: impl Iterator<Item = (Client, Ask)>,
+    ) -> Option<ServerMessage> {
+        let (mut open, mut last) = (BTreeMap::new(), None);
+        let mut until = Instant::now() + PATIENCE;
+        loop {
+            if open.len() <= OPEN_MAX / 2 {
+                open.extend(self.send(requests.by_ref().take(OPEN_MAX / 2)));
+            }
+            if open.is_empty() {
+                return last;
+            }
+            let heard = self.native.hear(until).expect("it serves requests");
+            match open.remove(&heard.id) {
+                Some(request) if !is_served(&heard.message) => open.extend(self.send([request])),
+                Some(_) => (last, until) = (Some(heard.message), Instant::now() + PATIENCE),
+                None => {} // the end of a wait
+            }
+        }
+    }
+
+    /// Sends all requests at once, and disconnects when all have ended or the time is over. Returns
+    /// how many the server has served.
+    pub(super) fn burst(mut self, asks: impl Iterator<Item = Ask>, until: Instant) -> u32 {
+        let (mut open, mut served) = (self.send(asks.map(plain)).len(), 0);
+        while open > 0 {
+            let message = match self.native.hear(until) {
+                Err(error) if error.kind() == ErrorKind::TimedOut => break,
+                heard => heard.expect("it keeps the connection").message,
+            };
+            if !is_waiting(&message) {
+                open -= 1;
+                served += u32::from(is_served(&message));
+            }
+        }
+        served
+    }
+
+    fn send(
+        &mut self,
+        requests: impl IntoIterator<Item = (Client, Ask)>,
+    ) -> Vec<(RequestId, (Client, Ask))> {
+        let requests = requests.into_iter().map(|it| (self.next_id(), it));
+        let requests: Vec<_> = requests.collect();
+        let parts = requests
+            .iter()
+            .map(|(id, (client, ask))| (*id, client, ask));
+        self.native.say_all(parts).expect("it reads");
+        requests
+    }
+
+    const fn next_id(&mut self) -> RequestId {
+        self.last_id += 1;
+        RequestId::new(self.last_id)
+    }
+}
+
+/// A request whose answer the servers do not remember, so that it costs no memory.
+pub(super) const fn plain(ask: Ask) -> (Client, Ask) {
+    (Client::None, ask)
+}
+
+const fn is_waiting(message: &ServerMessage) -> bool {
+    matches!(
+        message,
+        ServerMessage::Decided {
+            answer: Answer::Queued { .. } | Answer::Offered { .. },
+            ..
+        }
+    )
+}
+
+/// False if the server was overloaded or had no leader. Panics if the request was wrong, since its
+/// refusal would be measured instead of its work.
+fn is_served(message: &ServerMessage) -> bool {
+    let ServerMessage::Rejected(refusal) = message else {
+        return true;
+    };
+    let is_any = |codes: &[codes::Code]| codes.iter().any(|code| code.number == refusal.code);
+    let is_result = is_any(&[
+        codes::HELD,
+        codes::WAIT_TIMEOUT,
+        codes::LIMITED,
+        codes::NO_ITEM,
+    ]);
+    let is_overload = refusal.retryable && refusal.code >= codes::BUSY.number;
+    assert!(is_result || is_overload, "{refusal}");
+    is_result
+}
