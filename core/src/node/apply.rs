@@ -379,7 +379,7 @@ impl Node {
 
     /// No caller of this server waits for a ticket any more. The log decides what happens to it,
     /// unless this server is sure already. The ticket of a session stays.
-    fn desert(&mut self, abandoned: AbandonedTicket, returns: bool) -> bool {
+    pub(super) fn desert(&mut self, abandoned: AbandonedTicket, returns: bool) -> bool {
         let (zone, ticket, client) = (abandoned.zone, abandoned.ticket, abandoned.client);
         let is_of_session = client.session().is_some();
         if is_of_session && !self.machine.knows_callers(zone, ticket) {

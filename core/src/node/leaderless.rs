@@ -3,9 +3,12 @@
 //! and refuses new ones, so that the clients go to another server.
 
 use super::Node;
+use super::earlier::OPEN_MAX;
 use super::output::Failure;
+use super::pending::AbandonedTicket;
 use crate::limits::{DISMISSALS_MAX, LEADER_PATIENCE};
 use crate::time::HostTime;
+use alloc::collections::VecDeque;
 
 /// Whether a leader serves this server.
 #[derive(Debug, Default)]
@@ -14,6 +17,8 @@ pub(super) struct Led {
     lost_at: Option<HostTime>,
     /// Whether one has since this server's start.
     once: bool,
+    /// The tickets of dismissed callers, of which the log is still to be told.
+    unreported: VecDeque<AbandonedTicket>,
 }
 
 impl Node {
@@ -27,12 +32,13 @@ impl Node {
         if self.lacks_leader() {
             self.dismiss_callers();
         }
+        self.report_dismissed();
     }
 
-    /// At once, while callers are left to be dismissed.
+    /// At once, while callers are left to be dismissed, or the log can be told of more of them.
     pub(super) fn dismissal_wake_at(&self) -> Option<HostTime> {
         let has_callers = self.pending.waiters() > 0 || self.watches.len() > 0;
-        (has_callers && self.lacks_leader()).then_some(self.now)
+        (has_callers && self.lacks_leader() || self.can_report()).then_some(self.now)
     }
 
     /// Ends all commands that have a caller, and some of the waits and watches. Queries end in
@@ -41,16 +47,36 @@ impl Node {
         if self.pending.has_command_callers() {
             self.expire_commands();
         }
-        // To the log a dismissed caller has disconnected, so a claim with a key or a session keeps
-        // its position.
         for tag in self.pending.first_waiters(DISMISSALS_MAX) {
-            self.gone(tag, false);
+            self.led.unreported.extend(self.pending.gone(tag, false));
             self.fail(tag, Failure::CutOff);
         }
         for tag in self.watches.first(DISMISSALS_MAX) {
             self.watches.gone(tag);
             self.fail(tag, Failure::NoQuorum);
         }
+    }
+
+    /// Tells the log that dismissed callers have disconnected, so a claim with a key or a session
+    /// keeps its position. All reports at once would fill the queues of this server and of the leader
+    /// just when the clients return.
+    fn report_dismissed(&mut self) {
+        for _ in 0..DISMISSALS_MAX {
+            if self.can_report()
+                && let Some(abandoned) = self.led.unreported.pop_front()
+            {
+                self.desert(abandoned, false);
+            } else {
+                break;
+            }
+        }
+        if self.led.unreported.is_empty() {
+            self.led.unreported.shrink_to_fit();
+        }
+    }
+
+    fn can_report(&self) -> bool {
+        !self.led.unreported.is_empty() && self.pending.commands() < OPEN_MAX
     }
 
     /// Whether this server knows a leader, or knew one a moment ago, before an election.

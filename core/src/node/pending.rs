@@ -516,7 +516,7 @@ impl Node {
             self.say_unknown(unknown);
         }
         if self.lacks_leader() {
-            // There may be a command for each dismissed caller, and none would get anywhere.
+            // No command would get anywhere.
             self.pending.check_at = Some(self.now.plus(FORGET_EVERY));
             return;
         }

@@ -3,6 +3,7 @@
 use super::*;
 use crate::limits::{CUT_OFF_NOTICE, DISMISSALS_MAX};
 use crate::machine::key::path_prefix;
+use crate::node::earlier::OPEN_MAX;
 use crate::node::input::{Watch, Watched};
 use crate::query::{ChannelOrder, EventQuery, Scope};
 
@@ -228,4 +229,24 @@ fn many_callers_are_dismissed_in_several_steps() {
         assert_eq!(world.nodes[&3].view().queued[1..], [left, 0, left]);
     }
     assert!(world.nodes[&3].wake_at() > Some(world.now));
+}
+
+/// Otherwise the server would be too busy for the clients that return.
+#[test]
+fn the_log_is_told_of_dismissed_callers_some_at_a_time() {
+    let mut world = cluster();
+    hold(&mut world, lock("a", Mode::Exclusive));
+    for _ in 0..OPEN_MAX + 10 {
+        let (_, input) = world.request(Client::None, acquire("a", HOUR_MS));
+        world.gathered.push_back(input);
+    }
+    world.step(3, Input::Tick);
+    world.run(MS * 50);
+    world.isolate(3);
+    world.run(CUT_OFF_NOTICE);
+    assert_eq!(world.nodes[&3].view().queued[..2], [OPEN_MAX, 0]);
+    world.cut.clear();
+    world.run(CUT_OFF_NOTICE);
+    assert_eq!(world.nodes[&3].view().queued[0], 0);
+    assert!(view(&mut world, 3, "a").waiters.is_empty());
 }
