@@ -21,7 +21,7 @@ use super::fitness::Space;
 use super::message::Message;
 use super::{Effect, Peer, Replica, Role};
 use crate::ids::{Ballot, NodeId};
-use crate::limits::{ELECTION_TIMEOUT, OPEN_SLOTS_MAX, PING_INTERVAL};
+use crate::limits::{DISK_PATIENCE, ELECTION_TIMEOUT, OPEN_SLOTS_MAX, PING_INTERVAL};
 use crate::time::HostTime;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
@@ -29,6 +29,8 @@ use core::time::Duration;
 
 /// How long a leader waits for its successor to take over. Proposals wait as long.
 const PATIENCE: Duration = ELECTION_TIMEOUT.saturating_mul(2);
+/// For so many of its syncs more a leader waits for a successor that stands. A promise takes four.
+const STANDING_SYNCS: u32 = 8;
 /// How long a leader leads, or waits after a failed transfer, before it looks for a better one.
 /// Clients should not be redirected because of a short disturbance.
 pub(super) const SETTLE: Duration = Duration::from_secs(5);
@@ -181,15 +183,27 @@ impl Replica {
         self.leader_history.watch(known, alive, yields, self.now);
     }
 
+    /// The additional time for a successor that stands. It sends no prepare before its own promise is
+    /// durable, and a leader that went on meanwhile would compete with it (rule 48).
+    fn time_for_promise(&self) -> Option<Duration> {
+        let leading = self.role.leading()?;
+        let to = leading.hand_over?.to;
+        let peer = self.peers.get(&to).filter(|peer| self.hears(peer))?;
+        let stands = peer.promised.node == to && peer.promised > leading.ballot();
+        let sync = Duration::from_micros(peer.fitness.disk_us.into());
+        stands.then(|| DISK_PATIENCE.min(sync * STANDING_SYNCS))
+    }
+
     /// Gives up a transfer that took too long, and looks for a better leader.
     pub(super) fn tick_hand_over(&mut self, out: &mut Vec<Effect>) {
         let now = self.now;
         self.watch_leadership();
+        let extension = self.time_for_promise().unwrap_or_default();
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
         if let Some(LeaderTransfer { to, until, .. }) = leading.hand_over
-            && now >= until
+            && now >= until.plus(extension)
         {
             leading.hand_over = None;
             self.leader_history.fail(to, now);

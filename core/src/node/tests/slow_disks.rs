@@ -140,3 +140,16 @@ fn a_leader_steps_aside_if_and_only_if_its_read_of_old_entries_hangs() {
         assert!(world.nodes[&3].view().applied > missed, "{hung_reads:?}");
     }
 }
+
+#[test]
+fn a_transfer_waits_for_the_promise_of_its_successor() {
+    for sync_ms in [100, 300, 1_050] {
+        let mut world = slowed(&[1, 2, 3], sync_ms);
+        claim_in_pairs(&mut world, sync_ms);
+        world.run(MS * (2 * sync_ms));
+        let to = Some(NodeId::new(3));
+        world.step(1, Input::HandOver { to });
+        world.run(MS * (12 * sync_ms + 300));
+        assert_eq!(world.leaders(), [3], "{sync_ms} ms");
+    }
+}
