@@ -58,10 +58,10 @@ impl Node {
         }
     }
 
-    /// Answers all requests, because the disk did not store a snapshot.
-    pub(super) fn fail_backups(&mut self) {
+    /// Ends all requests without a snapshot.
+    pub(super) fn fail_backups(&mut self, why: &Failure) {
         for (tag, _) in core::mem::take(&mut self.backups.0) {
-            self.fail(tag, Failure::DiskFull);
+            self.fail(tag, why.clone());
         }
     }
 }

@@ -41,12 +41,13 @@ impl Node {
         (has_callers && self.lacks_leader() || self.can_report()).then_some(self.now)
     }
 
-    /// Ends all commands that have a caller, and some of the waits and watches. Queries end in
-    /// [`Self::tick_reads`].
+    /// Ends all backups and commands that have a caller, and some of the waits and watches. Queries end
+    /// in [`Self::tick_reads`].
     fn dismiss_callers(&mut self) {
         if self.pending.has_command_callers() {
             self.expire_commands();
         }
+        self.fail_backups(&Failure::NoQuorum);
         for tag in self.pending.first_waiters(DISMISSALS_MAX) {
             self.led.unreported.extend(self.pending.gone(tag, false));
             self.fail(tag, Failure::CutOff);

@@ -17,7 +17,7 @@
 
 use super::Node;
 use super::input::Space;
-use super::output::{OperatorEvent, Output, Received, Retired};
+use super::output::{Failure, OperatorEvent, Output, Received, Retired};
 use crate::ids::{NodeId, Slot, SnapshotId};
 use crate::limits::{SNAPSHOT_CHUNKS_OPEN, SNAPSHOT_SLICE_RECORDS};
 use crate::machine::snapshot::Slice;
@@ -358,7 +358,7 @@ impl Node {
         if let Some(storing) = self.stored(id) {
             if storing.from.is_none() {
                 self.snapshots.miss(self.now);
-                self.fail_backups();
+                self.fail_backups(&Failure::DiskFull);
             }
             self.replica.reject_snapshot(id);
             self.report(OperatorEvent::SnapshotFailed { id });

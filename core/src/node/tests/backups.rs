@@ -77,6 +77,21 @@ fn a_full_disk_is_reported() {
 }
 
 #[test]
+fn a_server_that_is_cut_off_ends_a_backup_that_waits_for_its_disk() {
+    let mut world = world();
+    let follower = follower(&world);
+    world.isolate(follower);
+    world.run(MS * 3000);
+    let node = world.nodes.get_mut(&follower).unwrap();
+    let (conn, request) = (9, 9);
+    let tag = Tag { conn, request };
+    assert!(node.await_snapshot(tag));
+    node.tick_leader();
+    let reply = Reply::Failed(Failure::NoQuorum);
+    assert_eq!(node.out, [Output::Reply { tag, reply }]);
+}
+
+#[test]
 fn only_some_requests_wait_and_one_that_left_makes_room() {
     let mut world = world();
     let node = world.nodes.get_mut(&1).unwrap();
