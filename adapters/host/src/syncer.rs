@@ -73,6 +73,7 @@ impl Syncer {
     ) -> io::Result<Option<RecordNo>> {
         assert!(self.is_idle(), "one group is synced at a time");
         self.through = through;
+        self.measured.on_begun();
         match (group.pace(), self.mode, self.recent.is_slow()) {
             (Some(pace), ..) => self.thread.expect(async move {
                 clock::sleep(pace).await;

@@ -6,9 +6,13 @@ use prometheus::{Gauge, Histogram, Registry};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
+use tenure_core::time::HostTime;
+use tenure_rt::clock;
 
 /// How many syncs the median covers. A single slow sync does not change it.
 const LAST: usize = 15;
+/// A sync that has run for this long is shown instead of the median, since it may never end.
+const HUNG: Duration = Duration::from_secs(1);
 
 /// The metrics for the duration of syncs.
 #[derive(Clone, Debug)]
@@ -21,14 +25,19 @@ impl Syncs {
     pub(super) fn new(registry: &Registry) -> Self {
         let help = "Time of a sync of the log.";
         let times = durations(registry, "tenure_log_sync_duration_seconds", help);
-        let help = "Median time of the last 15 syncs of the log.";
+        let help = "Median time of the last 15 syncs of the log, or the age of one that hangs.";
         let median = Gauge::new("tenure_log_sync_recent_seconds", help).expect(VALID);
         let recent = Arc::<RecentSyncs>::default();
         let last = Arc::clone(&recent);
         shown_fresh(registry, vec![Box::new(median.clone())], move || {
-            median.set(last.middle().as_secs_f64());
+            median.set(last.shown(clock::now()).as_secs_f64());
         });
         Self { times, recent }
+    }
+
+    /// Records that a sync has begun.
+    pub(crate) fn on_begun(&self) {
+        self.recent.on_begun(clock::now());
     }
 
     /// Records the duration of a sync.
@@ -44,10 +53,29 @@ struct RecentSyncs {
     count: AtomicUsize,
     /// Nanoseconds. A new value replaces the oldest.
     nanos: [AtomicU64; LAST],
+    /// When the running sync began, in nanoseconds. Zero if none runs.
+    begun_at: AtomicU64,
 }
 
 impl RecentSyncs {
+    fn on_begun(&self, now: HostTime) {
+        self.begun_at.store(now.as_nanos(), Ordering::Relaxed);
+    }
+
+    fn shown(&self, now: HostTime) -> Duration {
+        let age = match self.begun_at.load(Ordering::Relaxed) {
+            0 => Duration::ZERO,
+            at => now.since(HostTime::from_nanos(at)),
+        };
+        if age < HUNG {
+            self.middle()
+        } else {
+            self.middle().max(age)
+        }
+    }
+
     fn note(&self, took: Duration) {
+        self.begun_at.store(0, Ordering::Relaxed);
         let number = self.count.fetch_add(1, Ordering::Relaxed);
         let nanos = u64::try_from(took.as_nanos()).unwrap_or(u64::MAX);
         self.nanos[number % LAST].store(nanos, Ordering::Relaxed);
@@ -64,8 +92,22 @@ impl RecentSyncs {
 
 #[cfg(test)]
 mod tests {
-    use super::{LAST, RecentSyncs};
+    use super::{HUNG, HostTime, LAST, RecentSyncs};
     use std::time::Duration;
+
+    #[test]
+    fn a_sync_that_hangs_shows_until_it_ends() {
+        let (recent, fast) = (RecentSyncs::default(), Duration::from_millis(1));
+        for _ in 0..LAST {
+            recent.note(fast);
+        }
+        let begun = HostTime::from_nanos(7);
+        recent.on_begun(begun);
+        assert_eq!(recent.shown(begun.plus(HUNG / 2)), fast);
+        assert_eq!(recent.shown(begun.plus(HUNG * 5)), HUNG * 5);
+        recent.note(HUNG * 5);
+        assert_eq!(recent.shown(begun.plus(HUNG * 9)), fast);
+    }
 
     #[test]
     fn a_disk_that_becomes_slow_shows_after_a_few_syncs_and_one_slow_sync_does_not() {
