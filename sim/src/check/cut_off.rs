@@ -1,5 +1,5 @@
 //! Checks that a server keeps no request open once it has had no contact with a leader for
-//! `CUT_OFF_NOTICE`.
+//! `CUT_OFF_NOTICE`. It may finish a search of its own state, such as a stale read.
 //!
 //! The time is that of the server's own clock. A gap between two rounds counts as one ping interval
 //! at most, since a paused server can answer nothing.
@@ -87,7 +87,8 @@ impl OpenRequests {
         }
         start.unread_pongs.clear();
         let alone = start.uptime - start.contact_at;
-        let is_told = alone < CUT_OFF_NOTICE || start.open.is_empty();
+        let is_answering = |tag: &Tag| process.node.is_answering(*tag);
+        let is_told = alone < CUT_OFF_NOTICE || start.open.iter().all(is_answering);
         errors.check(is_told, "a server that is cut off says so", || {
             format!("server {me} keeps {:?} after {alone:?}", start.open)
         });

@@ -87,6 +87,10 @@ impl Backlog {
         self.queries.len()
     }
 
+    pub(super) fn contains(&self, tag: Tag) -> bool {
+        self.queries.contains_key(&tag)
+    }
+
     /// The work of all rounds and lanes.
     pub(super) fn work(&self) -> u64 {
         let work = |lane: &LaneState| u64::try_from(lane.work).unwrap_or_default();

@@ -71,6 +71,11 @@ impl Node {
         }
     }
 
+    /// Whether this server is answering a request from its own state, for which it needs no leader.
+    pub fn is_answering(&self, tag: Tag) -> bool {
+        self.reads.backlog.contains(tag)
+    }
+
     /// A connection has stopped or begun to take answers.
     pub(in crate::node) fn on_congestion(&mut self, conn: u64, is_congested: bool) {
         self.reads.backlog.set_congested(conn, is_congested);
