@@ -8,7 +8,7 @@ use super::Violations;
 use crate::server::Process;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tenure_core::ids::{Boot, NodeId, Tag};
+use tenure_core::ids::{NodeId, Tag};
 use tenure_core::limits::{CUT_OFF_NOTICE, PING_INTERVAL};
 use tenure_core::machine::answer::Answer;
 use tenure_core::node::output::{Output, Reply};
@@ -17,7 +17,6 @@ use tenure_core::time::HostTime;
 /// What one start of a server has open, and when it heard of others.
 #[derive(Debug, Default)]
 struct Start {
-    boot: Boot,
     open: BTreeSet<Tag>,
     round_at: Option<HostTime>,
     /// For how long it has run. The times below count in this.
@@ -35,15 +34,12 @@ pub struct OpenRequests(BTreeMap<NodeId, Start>);
 
 impl OpenRequests {
     fn start_of(&mut self, process: &Process) -> &mut Start {
-        let (node, boot) = process.node.identity();
-        let start = self.0.entry(node).or_default();
-        if start.boot != boot {
-            *start = Start {
-                boot,
-                ..Start::default()
-            };
-        }
-        start
+        self.0.entry(process.node.identity().0).or_default()
+    }
+
+    /// A server has started. Its boot number does not tell that: it repeats after the loss of a disk.
+    pub fn on_started(&mut self, server: NodeId) {
+        self.0.remove(&server);
     }
 
     /// A request arrived at a server.

@@ -371,6 +371,7 @@ impl World {
         self.checkers.advance(&mut self.marks);
         if was_opening && self.servers[index].process_ref().is_some() {
             self.trace(index, "serves");
+            self.checkers.open_requests.on_started(node_id(index));
             self.loop_again(index);
             self.schedule(index, self.now);
             for peer in 0..self.servers.len() {
