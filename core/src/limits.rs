@@ -149,7 +149,7 @@ pub const LEADER_SILENCE: Duration = Duration::from_millis(300);
 pub const LEADER_PATIENCE: Duration = Duration::from_millis(2_500);
 /// Within this time a server that is cut off has ended all open requests.
 pub const CUT_OFF_NOTICE: Duration = Duration::from_secs(3);
-/// How many waits, and how many watches, such a server ends in one step.
+/// How many waits, and how many watches, a server ends or checks again in one step.
 pub const DISMISSALS_MAX: usize = 256;
 /// How long a request may wait for the log before its client gets "outcome unknown".
 pub const REQUEST_PATIENCE: Duration = Duration::from_secs(10);
@@ -291,8 +291,6 @@ pub const WATCH_MS_MAX: u64 = 50_000;
 /// The minimum pause between two answers to a client that watches many locks. Each has all events
 /// until then.
 pub const WATCH_PAUSE: Duration = Duration::from_millis(20);
-/// Events that are checked at a time for clients that watch many locks.
-pub const WATCH_LOOKS_MAX: usize = 20_000;
 /// Locks in one page of a list.
 pub const PAGE_MAX: usize = 1000;
 /// Bytes of a selector, or of an order, as text.

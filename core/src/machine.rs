@@ -85,6 +85,7 @@ mod loss;
 mod metadata;
 mod min_fence;
 mod named;
+mod older;
 mod operate;
 mod order;
 pub mod parts;
@@ -129,6 +130,7 @@ pub(crate) use history::EventSearch;
 pub use history::{Claim, EventId, EventPage, Transition, What};
 pub(crate) use lookup::Found;
 pub use metadata::CardView;
+pub use older::OlderCount;
 pub use position::PlaceView;
 pub use quota::UserFull;
 pub(crate) use read_budget::ReadBudget;
@@ -137,6 +139,7 @@ pub use successor::{RestoreTimes, WrongClock};
 pub use verdict::Verdict;
 pub(crate) use view::StoredLock;
 pub use view::{HolderView, LockView, TicketView, Used, WaiterView};
+pub(crate) use visits::Visits;
 pub use wait_for::{BlockedView, BlockerView};
 
 /// The limits of a machine. They must be equal on all servers of a cluster, or their states would

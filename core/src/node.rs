@@ -14,6 +14,7 @@ mod apply;
 mod applying;
 mod attached;
 mod backups;
+mod counted_map;
 mod deadlines;
 mod digests;
 mod disk_reads;
@@ -69,6 +70,7 @@ use pending::PendingCommands;
 use rates::{Alarms, Rates};
 use readiness::PeerReports;
 use reads::Reads;
+use rights::CheckedSessions;
 use snapshots::{Restored, Snapshots};
 use watches::Watches;
 use work::Work;
@@ -104,6 +106,7 @@ pub struct Node {
     authorities: Vec<String>,
     /// The agreed time at which the next API key expires.
     next_key_expiry: ClusterTime,
+    checked_sessions: CheckedSessions,
     /// What the replica has asked for in this step. Empty between steps.
     effects: Vec<Effect>,
     /// The host's list of outputs during a step. Empty between steps.
@@ -238,8 +241,7 @@ impl Node {
         seed: Seed,
         now: HostTime,
     ) -> Self {
-        let (boot, log_bytes) = (recovered.boot, recovered.bytes);
-        let outbox = Outbox::new(recovered.promised);
+        let (boot, log_bytes, promised) = (recovered.boot, recovered.bytes, recovered.promised);
         let start_note = codec::encode_start(origin.fence_floor, Level::LATEST);
         let mut snapshots = Snapshots::new(None);
         let mut replica = Replica::boot(config.clone(), recovered, seed, start_note, now);
@@ -276,7 +278,7 @@ impl Node {
             replica,
             machine,
             applying: Applying::default(),
-            outbox,
+            outbox: Outbox::new(promised),
             pending: PendingCommands::new(config.me(), boot),
             entry_times: EntryTimes::default(),
             reads: Reads::new(boot),
@@ -294,6 +296,7 @@ impl Node {
             proofs: Proofs::new(secrets),
             authorities: Vec::new(),
             next_key_expiry: ClusterTime::ZERO,
+            checked_sessions: CheckedSessions::default(),
             effects: Vec::new(),
             out: Vec::new(),
             limits: Limits::default(),
@@ -354,6 +357,7 @@ impl Node {
             self.digests.wake_at(),
             self.watches.wake_at(),
             self.dismissal_wake_at(),
+            self.is_reauthorizing().then_some(self.now),
             self.levels_wake_at(),
             self.expiry_wake_at(),
         ];
@@ -475,6 +479,7 @@ impl Node {
         self.replica.on_tick(self.now, &mut self.effects);
         self.tick_applying();
         self.tick_leader();
+        self.continue_reauthorizing();
         self.tick_pending();
         self.tick_reads();
         self.tick_digests();

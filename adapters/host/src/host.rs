@@ -5,7 +5,7 @@ use crate::callers::Connections;
 use crate::disk_thread::{DiskThread, Place};
 use crate::log::Log;
 use crate::metrics::{Metrics, OfNode};
-use crate::node_sender::{Age, FromCaller, FromPeer, Inbox, LogInstant};
+use crate::node_sender::{Age, FromCaller, FromPeer, Inbox};
 use crate::peers::Peers;
 use crate::published::Publisher;
 use crate::snapshots::{JobResult, SnapshotJob, SnapshotThread};
@@ -16,6 +16,7 @@ use std::time::Duration;
 use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
 use tenure_core::ids::{Ballot, ClusterId, NodeId, RecordNo, Slot, SnapshotId};
+use tenure_core::machine::OlderCount;
 use tenure_core::machine::level::Level;
 use tenure_core::node::input::{Input, Space};
 use tenure_core::node::output::{Halt, Output};
@@ -181,8 +182,8 @@ pub struct Host<N, L: Log, P> {
     from_peer: Option<FromPeer>,
     from_caller: Option<FromCaller>,
     backlog: Backlog,
-    /// Questions about age, which are answered after all earlier inputs.
-    asked_age: Vec<(Option<LogInstant>, oneshot::Sender<Age>)>,
+    /// Questions about age, which are answered after all earlier inputs, with a slice each round.
+    asked_age: Vec<(Option<OlderCount>, oneshot::Sender<Age>)>,
 }
 
 impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
@@ -306,19 +307,21 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
         }
         let now = clock::now();
         self.audit.tell_rest(now);
+        let asked_age = std::mem::take(&mut self.asked_age);
         if let Some(view) = self.node.view() {
             self.metrics.see(&view, now);
             telling::log_level(&mut self.level, &view);
             let ends = &self.metrics.api_key_end;
             self.api_keys.look(&view, now, ends);
-            for (than, tell) in self.asked_age.drain(..) {
-                let (now, machine) = ((view.applied, view.machine.stamp()), view.machine);
-                let older = than.map_or(0, |than| machine.older(than));
-                // The caller may be gone.
-                drop(tell.send(Age { now, older }));
+            let now = (view.applied, view.machine.stamp());
+            for (mut count, tell) in asked_age {
+                match count.as_mut().map_or(Some(0), |it| it.resume(view.machine)) {
+                    // The caller may be gone.
+                    Some(older) => drop(tell.send(Age { now, older })),
+                    None => self.asked_age.push((count, tell)),
+                }
             }
         }
-        self.asked_age.clear();
         Ok(())
     }
 

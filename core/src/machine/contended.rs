@@ -1,11 +1,13 @@
-//! Finds the locks that most claims wait for, for operators.
+//! Finds the locks that most claims wait for and the largest work queues, for operators.
 
 use super::Machine;
 use super::key::Key;
 use super::order;
 use super::state::WaitQueue;
+use super::work_queue::QueueView;
 use crate::ids::ZoneId;
 use crate::limits::QUEUES_SCANNED_MAX;
+use crate::time::ClusterTime;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -28,7 +30,7 @@ impl Machine {
     /// only a part of them is checked.
     pub fn most_contended(&self, count: usize) -> Vec<Contended> {
         let mut longest: Vec<(u32, &WaitQueue)> = Vec::with_capacity(count + 1);
-        for (_, queue) in self.queues.iter_to(QUEUES_SCANNED_MAX) {
+        for (_, queue) in self.queues.iter_in(0..QUEUES_SCANNED_MAX) {
             let waiting = order::count(self.queues.entries(), queue.entries);
             let before = longest.partition_point(|(other, _)| *other >= waiting);
             if before < count {
@@ -39,6 +41,22 @@ impl Machine {
         let longest = longest.into_iter();
         let contended = longest.map(|(waiting, queue)| self.contended(queue, waiting.into()));
         contended.collect()
+    }
+
+    /// The `count` work queues with the most items, the largest first, with times counted from `now`.
+    /// If there are very many, only a part of them is checked.
+    pub fn largest_queues(&self, count: usize, now: ClusterTime) -> Vec<(ZoneId, QueueView)> {
+        let mut largest: Vec<(usize, ZoneId, &str)> = Vec::with_capacity(count + 1);
+        for queue in self.items.queues().take(QUEUES_SCANNED_MAX) {
+            let items = queue.counts().items;
+            let before = largest.partition_point(|(other, _, _)| *other >= items);
+            if before < count {
+                largest.insert(before, (items, queue.zone, &queue.name));
+                largest.truncate(count);
+            }
+        }
+        let view = |(_, zone, name)| Some((zone, self.work_queue(zone, name, now)?));
+        largest.into_iter().filter_map(view).collect()
     }
 
     fn contended(&self, queue: &WaitQueue, waiting: u64) -> Contended {

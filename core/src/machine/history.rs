@@ -252,12 +252,6 @@ impl History {
         self.heads.range(first..)
     }
 
-    /// The number of events after a position.
-    pub(crate) fn count_after(&self, moment: EventId) -> usize {
-        let before = self.heads.partition_point(|head| head.moment <= moment);
-        self.heads.len() - before
-    }
-
     /// The average time between the last grants of a lock, and the time of the latest one. It
     /// checks at most `looks` events.
     pub(crate) fn pace(&self, key: &[u8], looks: usize) -> Option<(Duration, ClusterTime)> {
@@ -512,6 +506,13 @@ impl Machine {
     /// The events of a zone. `None` if there were none, as far as is known.
     pub(crate) fn history(&self, zone: ZoneId) -> Option<&History> {
         self.histories.of.get(&zone)
+    }
+
+    /// Whether a zone has events after a position, or may have had.
+    pub(crate) fn has_events_after(&self, zone: ZoneId, moment: EventId) -> bool {
+        let history = self.history(zone);
+        let last = history.map(|it| it.heads.back().map_or(it.forgotten, |head| head.moment));
+        last.unwrap_or(self.histories.since) > moment
     }
 
     /// The events of each zone.

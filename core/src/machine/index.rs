@@ -8,7 +8,7 @@ use crate::ids::ZoneId;
 use alloc::vec::Vec;
 use hashbrown::HashTable;
 
-/// The number of tables, each of which grows separately. Growing one moves 1/256 of all records.
+/// The number of tables, each of which grows separately. Growing one moves about 1/256 of all records.
 /// With a million records that blocks the loop for a fraction of a millisecond instead of a
 /// hundred.
 const SHARDS: usize = 256;
@@ -132,5 +132,13 @@ impl<T> Index<T> {
 
 /// The table of a hash. It uses bits that hashbrown uses neither for positions nor for tags.
 fn shard_of(hash: u64) -> usize {
-    usize::try_from(hash >> 40).unwrap_or(0) % SHARDS
+    const ONE: u64 = 1 << 16;
+    let x = (hash >> 40) % ONE;
+    // The slope of (4x - x²) / 3 halves from 0 to 1, so the last table gets twice the share of the
+    // first. With equal shares, all tables would grow within the same few entries.
+    let position = x * (4 * ONE - x) / (3 * ONE);
+    (usize::try_from(position).unwrap_or(0) * SHARDS) >> 16
 }
+
+#[cfg(test)]
+mod tests;

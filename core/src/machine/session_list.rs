@@ -121,6 +121,23 @@ impl Machine {
         grants.map(|grant| (grant.fence, self.locks_held(grant)))
     }
 
+    /// The fences and keys of the grants of a session above a fence, the newest first.
+    pub(crate) fn keys_held_since(
+        &self,
+        (zone, id): (ZoneId, SessionId),
+        since: Fence,
+    ) -> impl Iterator<Item = (Fence, impl Iterator<Item = &[u8]>)> {
+        let session = self.session_of(zone, id).map(|at| self.sessions.at(at));
+        let grants = session.into_iter().flat_map(|of| self.grants.newest_of(of));
+        let grants = grants.take_while(move |grant| grant.fence > since);
+        grants.map(|grant| (grant.fence, self.locks_held(grant)))
+    }
+
+    /// A number that changes when a session gets a grant that may be older than its others.
+    pub(crate) const fn late_joins(&self) -> u64 {
+        self.grants.late_joins()
+    }
+
     /// The keys that the waiting claims of a session named.
     pub(crate) fn keys_wanted_in(
         &self,

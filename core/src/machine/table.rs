@@ -15,6 +15,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 use core::num::NonZeroU32;
+use core::ops::Range;
 use free::Free;
 
 pub(super) use free::GROUP;
@@ -149,8 +150,7 @@ impl<T: Clone> Table<T> {
 
     /// The reference that the next record will get: the lowest free slot.
     pub(super) fn vacant(&self) -> Ref<T> {
-        let beyond = self.pages.len() * GROUP;
-        Ref::new(self.free.lowest().unwrap_or(beyond))
+        Ref::new(self.free.lowest().unwrap_or(self.slots()))
     }
 
     /// Adds a record at the slot that [`Self::vacant`] returns.
@@ -173,13 +173,19 @@ impl<T: Clone> Table<T> {
 
     /// All records, ordered by slot.
     pub(super) fn iter(&self) -> impl Iterator<Item = (Ref<T>, &T)> {
-        self.iter_to(usize::MAX)
+        self.iter_in(0..self.slots())
     }
 
-    /// The records in the first slots. Empty slots cost as much time as used ones.
-    pub(super) fn iter_to(&self, slots: usize) -> impl Iterator<Item = (Ref<T>, &T)> {
-        let slots = self.pages.iter().flatten().enumerate().take(slots);
-        let slots = slots.inspect(|_| self.visits.add(1));
+    /// The number of slots, used or free.
+    pub(super) const fn slots(&self) -> usize {
+        self.pages.len() * GROUP
+    }
+
+    /// The records in some slots. Empty slots cost as much time as used ones.
+    pub(super) fn iter_in(&self, slots: Range<usize>) -> impl Iterator<Item = (Ref<T>, &T)> {
+        let records = self.pages.iter().skip(slots.start / GROUP).flatten();
+        let records = records.skip(slots.start % GROUP);
+        let slots = slots.zip(records).inspect(|_| self.visits.add(1));
         slots.filter_map(|(slot, record)| Some((Ref::new(slot), record.as_ref()?)))
     }
 

@@ -7,9 +7,8 @@ use super::key::{Key, is_reserved};
 use super::metadata::CardView;
 use super::parts::Parts;
 use super::state::{Grant, Hold, Lock, LockMetadata, QueueEntry, Ticket};
-use super::{Machine, Origin};
-use super::{order, u64_of};
-use crate::ids::{Fence, SessionId, Slot, TicketId, ZoneId};
+use super::{Machine, order, u64_of};
+use crate::ids::{Fence, SessionId, TicketId, ZoneId};
 use crate::limits::{HOLDERS_SHOWN_MAX, WAITERS_SHOWN_MAX};
 use crate::time::ClusterTime;
 use alloc::vec::Vec;
@@ -122,17 +121,6 @@ impl Machine {
             passed_over: ticket.is_passed_over(),
             position: self.position(ticket),
         })
-    }
-
-    /// The number of grants and sessions that began at or before this position, and have not ended.
-    pub fn older(&self, (slot, stamp): (Slot, ClusterTime)) -> usize {
-        let next = self.session_id(Origin::after(slot));
-        let sessions = self.sessions.iter();
-        let sessions =
-            sessions.filter(|(at, session)| session.id < next && self.is_session_alive(*at));
-        let grants = self.grants.iter();
-        let grants = grants.filter(|(_, grant)| grant.since <= stamp && self.is_alive(grant));
-        sessions.count() + grants.count()
     }
 
     /// The number of locks that are held or waited for, in all zones.

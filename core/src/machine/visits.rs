@@ -4,7 +4,7 @@
 use super::Machine;
 use core::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// A number of visits. It is no part of the state, and no result may depend on it.
+/// A number of visits. It is no part of the state, and may decide only when a query is answered.
 ///
 /// Only one thread counts, with a plain load and store. Unlike a `Cell`, this keeps its owner `Sync`.
 #[derive(Debug, Default)]
@@ -30,6 +30,18 @@ impl Visits {
 impl Machine {
     /// How often records and events were visited, by commands, queries and snapshots.
     pub(crate) fn visits(&self) -> u64 {
+        self.record_visits() + self.histories.visits()
+    }
+
+    /// The result of `read`, and how many records it visited.
+    pub(crate) fn count_visits<T>(&self, read: impl FnOnce() -> T) -> (T, usize) {
+        let before = self.record_visits();
+        let result = read();
+        let visits = usize::try_from(self.record_visits() - before);
+        (result, visits.unwrap_or(usize::MAX))
+    }
+
+    fn record_visits(&self) -> u64 {
         self.locks.visits()
             + self.grants.visits()
             + self.queues.visits()
@@ -40,6 +52,5 @@ impl Machine {
             + self.users.visits()
             + self.rules.visits()
             + self.items.visits()
-            + self.histories.visits()
     }
 }

@@ -101,7 +101,7 @@ impl Node {
         self.open_snapshot_if_due();
         self.note_digest();
         let has_new_rights = self.machine.has_new_rights(change);
-        if has_new_rights {
+        if has_new_rights || self.is_reauthorizing() {
             self.doubt_timeouts(&events);
         }
         for event in events {

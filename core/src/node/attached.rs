@@ -10,6 +10,9 @@ use alloc::vec::Vec;
 
 type SessionKey = (ZoneId, SessionId);
 
+/// The sessions that one sweep checks. Each refused keep-alive causes a sweep, and has added one.
+const SWEPT_MAX: usize = 16;
+
 /// Sessions that depend on a connection, with the connections that their clients have to this
 /// server.
 #[derive(Debug, Default)]
@@ -19,6 +22,8 @@ pub(super) struct Attached {
     /// Sessions that lost their last connection to this server while there was no leader. The next
     /// leader is told once for each.
     unsaid: BTreeSet<SessionKey>,
+    /// The session at which the next sweep begins.
+    swept: SessionKey,
 }
 
 impl Attached {
@@ -50,11 +55,18 @@ impl Attached {
         self.sessions.is_empty() && self.conns.is_empty()
     }
 
-    /// Removes the sessions of a connection that have ended. A connection that carries the
+    /// Removes some sessions of a connection that have ended. A connection that carries the
     /// keep-alives of many clients, as over HTTP, may never close.
     fn sweep(&mut self, conn: u64, is_over: impl Fn(&SessionKey) -> bool) {
-        let all = self.conns.get(&conn).into_iter().flatten();
-        for whose in all.copied().filter(is_over).collect::<Vec<_>>() {
+        let Some(all) = self.conns.get(&conn) else {
+            return;
+        };
+        let in_turn = all.range(self.swept..).chain(all.range(..self.swept));
+        let next: Vec<SessionKey> = in_turn.take(SWEPT_MAX).copied().collect();
+        if all.len() > SWEPT_MAX {
+            self.swept = next.last().copied().unwrap_or_default();
+        }
+        for whose in next.into_iter().filter(is_over) {
             self.forget(whose);
         }
     }

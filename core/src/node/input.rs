@@ -344,6 +344,26 @@ pub enum Query {
 }
 
 impl Query {
+    /// Whether the answer is a page, which may be large.
+    pub const fn is_list(&self) -> bool {
+        match self {
+            Self::Config
+            | Self::Snapshot
+            | Self::Inspect { .. }
+            | Self::Verify(_)
+            | Self::Position { .. }
+            | Self::Explain(_) => false,
+            Self::List(_)
+            | Self::Events(_)
+            | Self::Sessions(_)
+            | Self::SessionContents { .. }
+            | Self::Waiting(_)
+            | Self::Limits(_)
+            | Self::Items(_)
+            | Self::Queues(_) => true,
+        }
+    }
+
     /// Makes this a linearizable query, or one that a single server answers if `is_stale`.
     pub fn ask(self, is_stale: bool) -> Ask {
         if is_stale {

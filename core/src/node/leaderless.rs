@@ -4,7 +4,7 @@
 
 use super::Node;
 use super::earlier::OPEN_MAX;
-use super::output::Failure;
+use super::output::{Failure, Reply};
 use super::pending::AbandonedTicket;
 use crate::limits::{DISMISSALS_MAX, LEADER_PATIENCE};
 use crate::time::HostTime;
@@ -53,8 +53,7 @@ impl Node {
             self.fail(tag, Failure::CutOff);
         }
         for tag in self.watches.first(DISMISSALS_MAX) {
-            self.watches.gone(tag);
-            self.fail(tag, Failure::NoQuorum);
+            self.end_watch(tag, Reply::Failed(Failure::NoQuorum));
         }
     }
 

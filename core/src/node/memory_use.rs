@@ -16,6 +16,7 @@ impl Node {
         // Each accepted request may have to wait for its ticket. The server's own commands, such as
         // the end of a ticket whose caller disconnected, are never refused.
         let both_max = queues.commands + queues.waiters;
+        let backlog_max = queues.reads + queues.watches;
         let requests = self.disk_reads.requests();
         let mut loads = self.replica.load();
         loads.extend([
@@ -24,7 +25,7 @@ impl Node {
             of("requests", self.pending.commands(), both_max + OPEN_MAX),
             of("waiters", self.pending.waiters(), both_max),
             of("reads", self.reads.len(), queues.reads),
-            of("backlog of reads", self.reads.backlog_len(), queues.reads),
+            of("backlog of reads", self.reads.backlog_len(), backlog_max),
             of("held outputs", self.outbox.held_count(), HELD_OUTPUTS_MAX),
             of("catch-up requests", requests, CATCH_UP_REQUESTS_MAX),
         ]);

@@ -1,6 +1,7 @@
 //! Requests of this server's own callers: commands that wait for the log, and tickets for which
 //! callers wait.
 
+use super::counted_map::CountedMap;
 use super::output::Failure;
 use super::{Node, Queues};
 use crate::ids::{Boot, NodeId, Tag, TicketId, ZoneId};
@@ -12,12 +13,15 @@ use crate::time::{ClusterTime, HostTime};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use bytes::Bytes;
+use clients::ClientIndex;
+use core::ops::Bound;
 use core::time::Duration;
 
 pub(super) use ticket_waiters::{AbandonedTicket, TicketWaiters};
 pub(super) use waiting::{ProposedCommand, ReplyTo, comes_back};
 
 mod abandoned_commands;
+mod clients;
 mod ticket_waiters;
 mod waiting;
 
@@ -41,12 +45,15 @@ pub(super) struct PendingCommands {
     me: NodeId,
     boot: Boot,
     seq: u64,
-    commands: BTreeMap<u64, ProposedCommand>,
+    commands: CountedMap<u64, ProposedCommand>,
     /// Commands that are not proposed again, because their callers left.
-    left: BTreeMap<u64, ProposedCommand>,
+    left: CountedMap<u64, ProposedCommand>,
     by_tag: BTreeMap<Tag, u64>,
-    tickets: BTreeMap<TicketId, TicketWaiters>,
+    clients: ClientIndex,
+    tickets: CountedMap<TicketId, TicketWaiters>,
     tickets_by_tag: BTreeMap<Tag, TicketId>,
+    /// The rights of the waiting callers from here on must be checked again.
+    unchecked: Option<Bound<Tag>>,
     /// Tickets of callers that disconnected and hold nothing. The end of each ticket is on its way
     /// to the log, but a confirm of this server may come first. Each has the client, to recognize a
     /// retry of its request.
@@ -89,18 +96,9 @@ impl PendingCommands {
         self.commands.len() >= queues.commands || self.tickets_by_tag.len() >= queues.waiters
     }
 
-    /// Whether a request of this client waits for the log, so that the next one repeats it.
-    pub(super) fn has_request(&self, zone: ZoneId, client: Client) -> bool {
-        let is_same = |other: Client| match client {
-            Client::None => false,
-            Client::Key(_) => other == client,
-            Client::Session { id, seq, .. } => {
-                matches!(other, Client::Session { id: of, seq: nth, .. } if (of, nth) == (id, seq))
-            }
-        };
-        let commands = self.commands.values().chain(self.left.values());
-        let mut callers = commands.map(|waiting| &waiting.caller);
-        callers.any(|caller| caller.zone == zone && is_same(caller.client))
+    /// How many commands and callers its loops have visited.
+    pub(super) fn visits(&self) -> u64 {
+        self.commands.visits() + self.left.visits() + self.tickets.visits()
     }
 
     /// The number of the next command.
@@ -337,7 +335,7 @@ impl PendingCommands {
     /// The commands to be proposed again.
     fn again(&mut self, now: HostTime, which: Retry) -> Vec<Proposal> {
         let (mut proposals, answered) = (Vec::new(), self.answered);
-        for (seq, waiting) in &mut self.commands {
+        for (seq, waiting) in self.commands.iter_mut() {
             let is_due = which == Retry::All || now >= waiting.retry_at(answered);
             if !is_due {
                 continue;

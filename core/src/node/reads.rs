@@ -2,6 +2,7 @@
 //! slot, the query joins the stale ones in the `backlog`, which `rounds` answers within a budget.
 
 use super::Node;
+use super::counted_map::CountedMap;
 use super::input::{Query, Request};
 use super::output::Failure;
 use crate::config::Identity;
@@ -10,6 +11,7 @@ use crate::limits::{FORWARD_RETRY, REQUEST_PATIENCE};
 use crate::time::{ClusterTime, HostTime};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
+use alloc::collections::btree_map::Entry;
 use alloc::vec::Vec;
 use backlog::Backlog;
 use core::time::Duration;
@@ -21,9 +23,10 @@ mod turns;
 
 #[derive(Debug)]
 struct PendingQuery {
-    tag: Tag,
     question: Question,
     born: HostTime,
+    /// Tells it from an earlier query with the same tag, whose batch must not answer it.
+    number: u64,
 }
 
 /// What is answered once this server is up to date.
@@ -38,7 +41,8 @@ enum Question {
 /// Queries that share one request to the leader.
 #[derive(Debug)]
 struct Batch {
-    asked: Vec<PendingQuery>,
+    /// The tags and numbers of the queries. Some of their callers may have gone.
+    asked: Vec<(Tag, u64)>,
     sent_at: HostTime,
     /// The leader's answer. The state at this slot or later answers the queries.
     at: Option<(Slot, ClusterTime)>,
@@ -50,15 +54,20 @@ pub(super) struct Reads {
     /// [`Boot::first_query_number`]), so that an answer to a batch of an earlier start never matches
     /// (etcd #21399).
     nonce: u64,
-    fresh: Vec<PendingQuery>,
+    queries: CountedMap<Tag, Box<PendingQuery>>,
+    /// The queries for the next batch.
+    fresh: Vec<(Tag, u64)>,
+    /// The number of the last query.
+    last: u64,
     batches: BTreeMap<u64, Batch>,
-    count: usize,
     /// How long to wait for the leader before this server asks again. It is twice the leader's last
     /// response time, and doubles when no answer comes. The leader may be far away, and an answer
     /// to an earlier attempt no longer counts.
     patience: Duration,
     check_at: Option<HostTime>,
     backlog: Backlog,
+    /// The work that queries have counted themselves, in all rounds.
+    work: u64,
     /// When to continue with the backlog.
     resume_at: Option<HostTime>,
 }
@@ -73,8 +82,8 @@ impl Reads {
     }
 
     /// The number of queries that wait for the leader or for its slot.
-    pub(super) const fn len(&self) -> usize {
-        self.count
+    pub(super) fn len(&self) -> usize {
+        self.queries.len()
     }
 
     /// The number of queries that wait for a budget or for their connection.
@@ -84,7 +93,7 @@ impl Reads {
 
     /// The work of all queries.
     pub(super) fn work(&self) -> u64 {
-        self.backlog.work()
+        self.work + self.queries.visits()
     }
 
     pub(super) fn ask(&mut self, tag: Tag, by: (Identity, ZoneId), query: Query, born: HostTime) {
@@ -92,23 +101,21 @@ impl Reads {
     }
 
     fn add(&mut self, tag: Tag, question: Question, born: HostTime) {
-        self.count += 1;
         self.check_at = self.check_at.or(Some(born.plus(FORWARD_RETRY)));
-        self.fresh.push(PendingQuery {
-            tag,
+        self.last += 1;
+        let number = self.last;
+        let asked = PendingQuery {
             question,
             born,
-        });
+            number,
+        };
+        self.queries.insert(tag, Box::new(asked));
+        self.fresh.push((tag, number));
     }
 
     pub(super) fn gone(&mut self, tag: Tag) {
         self.backlog.remove(tag);
-        let batches = self.batches.values_mut().map(|batch| &mut batch.asked);
-        for asked in batches.chain(core::iter::once(&mut self.fresh)) {
-            let before = asked.len();
-            asked.retain(|asked| asked.tag != tag);
-            self.count -= before - asked.len();
-        }
+        self.queries.remove(&tag);
     }
 
     /// Repeats all unanswered queries under a new nonce, because the leader has changed.
@@ -120,16 +127,16 @@ impl Reads {
     /// Removes the queries that have waited at least this long.
     fn expired(&mut self, now: HostTime, patience: Duration) -> Vec<Tag> {
         let mut late = Vec::new();
+        self.queries.retain(|tag, asked| {
+            let is_late = now.since(asked.born) >= patience;
+            late.extend(is_late.then_some(*tag));
+            !is_late
+        });
         let batches = self.batches.values_mut().map(|batch| &mut batch.asked);
-        for asked in batches.chain(core::iter::once(&mut self.fresh)) {
-            asked.retain(|asked| {
-                let is_late = now.since(asked.born) >= patience;
-                late.extend(is_late.then_some(asked.tag));
-                !is_late
-            });
+        for tags in batches.chain(core::iter::once(&mut self.fresh)) {
+            tags.retain(|(tag, _)| self.queries.contains_key(tag));
         }
         self.batches.retain(|_, batch| !batch.asked.is_empty());
-        self.count -= late.len();
         late
     }
 
@@ -199,9 +206,14 @@ impl Node {
             .extract_if(.., |_, batch| is_ready(batch));
         for (_, batch) in ready.collect::<Vec<_>>() {
             let (_, stamp) = batch.at.unwrap_or_default();
-            for PendingQuery { tag, question, .. } in batch.asked {
-                self.reads.count -= 1;
-                match question {
+            for (tag, number) in batch.asked {
+                let Entry::Occupied(asked) = self.reads.queries.entry(tag) else {
+                    continue;
+                };
+                if asked.get().number != number {
+                    continue;
+                }
+                match asked.remove().question {
                     Question::Query(by, query) => self.reply_to(tag, (&by.0, by.1), query, stamp),
                     Question::Number(asked) => self.reply(tag, self.answer_unknown_number(&asked)),
                 }
@@ -225,7 +237,7 @@ impl Node {
         }
         self.reads.take_overdue(now);
         self.flush_reads();
-        self.reads.check_at = (self.reads.count > 0).then(|| now.plus(FORWARD_RETRY));
+        self.reads.check_at = (self.reads.len() > 0).then(|| now.plus(FORWARD_RETRY));
     }
 }
 

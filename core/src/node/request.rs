@@ -33,6 +33,7 @@ impl Node {
 
     fn accept(&mut self, tag: Tag, request: Request) -> Result<(), Stop> {
         self.check_arrival(&request)?;
+        self.check_new_grants(&request);
         let deadline = self.deadline(&request);
         let user = if deadline == Deadline::MISSED {
             self.authorize_unlogged(&request)?

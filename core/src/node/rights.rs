@@ -31,10 +31,12 @@ pub use audited::{Audited, Finding};
 pub(super) use fast::Rate;
 pub use fast::UserTooFast;
 pub use forbidden::{DeniedTarget, Forbidden};
+pub(super) use sessions::CheckedSessions;
 
 mod audited;
 mod fast;
 mod forbidden;
+mod sessions;
 mod sight;
 mod unknown;
 mod waiting;
@@ -348,9 +350,8 @@ impl Node {
         found: Vec<Found>,
         ask: &Ask,
     ) -> Option<(DeniedTarget, Option<Reply>)> {
-        let is_meant = |lock: &[u8]| reach.has(lock);
         let (found, lock) = found.into_iter().find_map(|found| {
-            let lock = self.machine.lock_besides(zone, found, is_meant);
+            let lock = self.lock_beyond((decided_as(user, ask), reach), zone, found);
             let is_beyond = lock.is_some() || self.is_idle_session(zone, found);
             (is_beyond && self.knows((identity, zone), found, ask)).then_some((found, lock))
         })?;

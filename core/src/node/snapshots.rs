@@ -385,6 +385,7 @@ impl Node {
         let before = core::mem::replace(&mut self.machine, machine);
         self.work
             .on_machine_replaced(before.visits(), self.machine.visits());
+        self.checked_sessions = super::CheckedSessions::default();
         self.begin_digests();
         self.out.push(Output::Retire(Retired::new(before)));
         self.hear_applied();
@@ -393,6 +394,6 @@ impl Node {
         self.report(OperatorEvent::Installed { id });
         self.settle_skipped();
         self.answer_reads();
-        self.cut_watches();
+        self.check_all_watchers();
     }
 }

@@ -24,7 +24,7 @@ impl Work {
 }
 
 impl Node {
-    /// The work that this node has done. It never decreases, and influences no result.
+    /// The work that this node has done. It never decreases, and no answer depends on it.
     ///
     /// A unit is one visit to a record or an event, or a query's pass over 32 bytes of a key. An
     /// input and an output count 16 each. An optimized build takes roughly 25 ns for a unit: a few
@@ -34,6 +34,7 @@ impl Node {
     /// difference around them.
     pub fn work(&self) -> u64 {
         let counted = self.machine.visits() + self.reads.work();
+        let counted = counted + self.pending.visits() + self.watches.visits();
         self.work.0.wrapping_add(counted)
     }
 }

@@ -7,6 +7,7 @@ use crate::metrics::as_gauge;
 use crate::node_sender::{FromCaller, FromPeer};
 use crate::peers::Peers;
 use tenure_core::ids::Tag;
+use tenure_core::machine::OlderCount;
 use tenure_core::node::input::Input;
 use tenure_core::replica::message::Message;
 use tenure_core::time::HostTime;
@@ -154,7 +155,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
                     authorities,
                 });
             }
-            FromCaller::Age(than, tell) => self.asked_age.push((than, tell)),
+            FromCaller::Age(than, tell) => self.asked_age.push((than.map(OlderCount::new), tell)),
         }
     }
 

@@ -91,7 +91,8 @@ impl Sample {
             zone.map_or_else(String::new, |it| it.name.clone())
         };
         let locks = view.machine.most_contended(contention::SHOWN).into_iter();
-        let queues = work_queues::largest(view.machine.work_queues(view.time));
+        let queues = view.machine.largest_queues(work_queues::SHOWN, view.time);
+        let queues = queues.into_iter();
         Self {
             locks: locks.map(|lock| (name(lock.zone), lock)).collect(),
             queues: queues.map(|(zone, queue)| (name(zone), queue)).collect(),

@@ -3,13 +3,10 @@
 use super::{VALID, as_gauge};
 use prometheus::core::Collector;
 use prometheus::{IntGaugeVec, Opts};
-use std::cmp::Reverse;
-use tenure_core::ids::ZoneId;
-use tenure_core::limits::QUEUES_SCANNED_MAX;
 use tenure_core::query::QueueView;
 
 /// How many queues are shown.
-const SHOWN: usize = 100;
+pub(super) const SHOWN: usize = 100;
 
 /// The name of a metric, its description, and its value for a queue.
 type QueueMetric = (&'static str, &'static str, fn(&QueueView) -> u64);
@@ -62,13 +59,4 @@ impl QueueGauges {
             }
         }
     }
-}
-
-/// The queues that are shown. The search blocks the node, so of very many it checks only a part.
-pub(super) fn largest(
-    all: impl Iterator<Item = (ZoneId, QueueView)>,
-) -> impl Iterator<Item = (ZoneId, QueueView)> {
-    let mut all: Vec<_> = all.take(QUEUES_SCANNED_MAX).collect();
-    all.sort_by_key(|(_, queue)| Reverse(queue.depth + queue.taken + queue.failed));
-    all.into_iter().take(SHOWN)
 }

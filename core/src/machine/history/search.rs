@@ -86,8 +86,9 @@ impl EventSearch {
         budget: &mut ReadBudget,
     ) -> Poll<bool> {
         for head in heads {
-            budget.count_passes(history.key(head), passes);
-            if is_meant(history.key(head)) {
+            let key = history.key(head);
+            budget.count_passes(key, passes);
+            if is_meant(key) {
                 self.bytes += head.len();
                 let has_room = self.found.len() < self.limit && self.bytes <= HISTORY_ANSWER_BYTES;
                 if !has_room && !self.found.is_empty() {

@@ -4,10 +4,11 @@
 //! keys, unless a name in its group sorts before `_limit`.
 
 use super::{Limit, LimitView};
-use crate::ids::ZoneId;
+use crate::ids::{Fence, ZoneId};
 use crate::machine::key::{KeyKind, LIMIT_NAME, PAIR_PREFIX, QUEUE_NAME, path_prefix, text_in};
 use crate::machine::state::Lock;
-use crate::machine::{Machine, ReadBudget, u64_of};
+use crate::machine::table::Ref;
+use crate::machine::{Machine, ReadBudget};
 use crate::pairs::RawPair;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -29,6 +30,18 @@ pub(crate) struct LimitUse {
     named: Option<String>,
     /// Ranges of keys, each without its end.
     ranges: Vec<(Bound<Vec<u8>>, Vec<u8>)>,
+    /// The lock at which the last slice ended, if that was among its holders.
+    unfinished: Option<(Vec<u8>, Holders)>,
+}
+
+/// How far the holders of one lock were counted.
+#[derive(Debug, Default)]
+struct Holders {
+    /// The grant after which to continue. If it ends, the search begins again.
+    visited: Fence,
+    /// The highest grant that was counted.
+    counted: Fence,
+    uncounted: u64,
 }
 
 /// The first bytes after all keys that begin with `prefix`, whose last byte is below ff.
@@ -70,6 +83,7 @@ impl LimitUse {
             views,
             named,
             ranges,
+            unfinished: None,
         }
     }
 
@@ -96,9 +110,15 @@ impl LimitUse {
                         view.into_iter().for_each(|view| machine.add_use(view, at));
                     }
                     (KeyKind::Limited | KeyKind::Channel, Some(limit)) => {
-                        let more = u64_of(machine.uncounted(limit, lock, budget));
+                        let own = self.unfinished.take().filter(|(key, _)| **key == *lock.key);
+                        let mut holders = own.map(|(_, holders)| holders).unwrap_or_default();
+                        if holders.resume(machine, (limit, at), budget).is_pending() {
+                            self.unfinished = Some((lock.key.to_vec(), holders));
+                            self.ranges.push((Included(lock.key.to_vec()), end));
+                            return Poll::Pending;
+                        }
                         if let Some(view) = self.view_mut(&limit.name) {
-                            view.uncounted = view.uncounted.map(|sum| sum + more);
+                            view.uncounted = view.uncounted.map(|sum| sum + holders.uncounted);
                         }
                     }
                     (KeyKind::Limited | KeyKind::Channel, None)
@@ -121,26 +141,35 @@ impl LimitUse {
     }
 }
 
-impl Machine {
-    /// The holders of the pairs of a claim that a limit would count today, and does not.
-    fn uncounted(&self, limit: &Limit, pairs: &Lock, budget: &mut ReadBudget) -> usize {
+impl Holders {
+    /// Continues to count the holders of the pairs of a claim that a limit would count today, and does
+    /// not.
+    fn resume(
+        &mut self,
+        machine: &Machine,
+        (limit, at): (&Limit, Ref<Lock>),
+        budget: &mut ReadBudget,
+    ) -> Poll<()> {
+        let (pairs, grants) = (machine.locks.at(at), &machine.grants);
         if !limit.group.applies_to(&pairs.key) {
-            return 0;
+            return Poll::Ready(());
         }
         budget.count_passes(&pairs.key, APPLYING_PASSES);
-        let applying = self.rules.applying(limit.zone, &pairs.key);
+        let applying = machine.rules.applying(limit.zone, &pairs.key);
         let mut counting = applying.iter().flatten().filter(|it| !it.is_replaced);
         let Some(own) = counting.find(|it| it.limit.name == limit.name) else {
-            return 0;
+            return Poll::Ready(());
         };
-        let counter = self.locks.named(limit.zone, own.counter.as_bytes());
-        let is_counted = |grant| counter.and_then(|lock| self.grants.packed_mode_of(grant, lock));
-        let holders = self
-            .grants
-            .holders(pairs)
-            .inspect(|_| budget.count_record());
-        let alive = holders.filter(|(grant, _)| self.is_alive(grant) && !grant.is_lost());
-        let uncounted = alive.filter(|(_, hold)| is_counted(hold.grant).is_none());
-        uncounted.count()
+        let counter = machine.locks.named(limit.zone, own.counter.as_bytes());
+        for (grant, hold) in grants.holders_after((at, pairs), self.visited) {
+            budget.count_record();
+            if grant.fence > self.counted && machine.is_alive(grant) && !grant.is_lost() {
+                let permits = counter.and_then(|lock| grants.packed_mode_of(hold.grant, lock));
+                self.uncounted += u64::from(permits.is_none());
+            }
+            (self.visited, self.counted) = (grant.fence, self.counted.max(grant.fence));
+            ready!(budget.poll());
+        }
+        Poll::Ready(())
     }
 }

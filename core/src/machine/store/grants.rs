@@ -24,6 +24,8 @@ pub(in crate::machine) struct Grants {
     reentrant: Index<Hold>,
     /// The number of holds.
     held: PerZone,
+    /// How many grants joined a session after they were made. It is no part of the state.
+    late_joins: u64,
 }
 
 tables!(Grants in grants: NamedTable<Grant> { Grant in table, Hold in holds });
@@ -100,6 +102,34 @@ impl Grants {
         holds.map(|hold| (self.table.at(hold.grant), hold))
     }
 
+    /// The holders of a lock after the grant with the fence `last`. If that does not hold it, all.
+    pub(crate) fn holders_after(
+        &self,
+        (at, lock): (Ref<Lock>, &Lock),
+        last: Fence,
+    ) -> impl Iterator<Item = (&Grant, &Hold)> {
+        let first = lock.holders;
+        let next = move |at: &Ref<Hold>| {
+            Some(self.holds.at(*at).beside.next).filter(|at| Some(*at) != first)
+        };
+        let last = self.table.get(lock.zone, &last).and_then(|grant| {
+            let mut holds = self.holds_of(grant);
+            holds.find(|(_, hold)| hold.lock == at)
+        });
+        let ring = successors(last.map_or(first, |(at, _)| next(&at)), next);
+        let holds = ring.map(|at| self.holds.at(at));
+        holds.map(|hold| (self.table.at(hold.grant), hold))
+    }
+
+    /// The grants of a session, the newest first.
+    pub(crate) fn newest_of(&self, session: &Session) -> impl Iterator<Item = &Grant> {
+        let before = |at: Ref<Grant>| match self.table.at(at).expiry()? {
+            Expiry::Session { beside, .. } => Some(beside.prev),
+            Expiry::Lease(_) | Expiry::Static { .. } => None,
+        };
+        list::members(session.grants.and_then(before), before).map(|at| self.table.at(at))
+    }
+
     /// The grants of a session, in the order of their fences.
     pub(crate) fn of(&self, session: &Session) -> impl Iterator<Item = Ref<Grant>> {
         self.of_after(session, None)
@@ -137,7 +167,7 @@ impl Grants {
     pub(crate) fn insert(&mut self, grant: Grant, sessions: &mut Sessions) -> Ref<Grant> {
         let at = self.table.insert(grant);
         self.set_timer(at);
-        self.join_session(at, sessions);
+        self.enlist(at, sessions);
         at
     }
 
@@ -160,6 +190,15 @@ impl Grants {
     /// Adds a grant to the ring of its session, if it has one. The search for its position begins at
     /// the end, where a new grant belongs.
     pub(crate) fn join_session(&mut self, at: Ref<Grant>, sessions: &mut Sessions) {
+        self.late_joins += 1;
+        self.enlist(at, sessions);
+    }
+
+    pub(crate) const fn late_joins(&self) -> u64 {
+        self.late_joins
+    }
+
+    fn enlist(&mut self, at: Ref<Grant>, sessions: &mut Sessions) {
         let grant = self.table.at(at);
         let (Some(session), fence) = (grant.session(), grant.fence) else {
             return;

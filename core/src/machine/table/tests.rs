@@ -159,6 +159,6 @@ fn a_walk_ends_at_its_slot_and_not_at_so_many_records() {
     for gone in all.iter().take(3) {
         table.remove(*gone);
     }
-    let walked: Vec<i32> = table.iter_to(5).map(|(_, number)| *number).collect();
+    let walked: Vec<i32> = table.iter_in(0..5).map(|(_, number)| *number).collect();
     assert_eq!(walked, [3, 4]);
 }

@@ -6,6 +6,7 @@ use crate::ids::{Tag, TicketId, ZoneId};
 use crate::machine::command::Client;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::ops::Bound::{Excluded, Unbounded};
 
 /// The callers that wait for one ticket.
 #[derive(Debug, Default)]
@@ -31,14 +32,33 @@ pub(in crate::node) struct AbandonedTicket {
 }
 
 impl PendingCommands {
-    /// All callers that wait for a ticket, with their identities.
-    pub(in crate::node) fn callers(
+    /// Notes that the rights of all callers that wait for a ticket must be checked again.
+    pub(in crate::node) const fn mark_unchecked(&mut self) {
+        self.unchecked = Some(Unbounded);
+    }
+
+    pub(in crate::node) const fn has_unchecked(&self) -> bool {
+        self.unchecked.is_some()
+    }
+
+    /// Takes at most so many of those callers.
+    pub(in crate::node) fn take_unchecked(&mut self, most: usize) -> Vec<(Tag, TicketId)> {
+        let from = self.unchecked.take().into_iter();
+        let all = from.flat_map(|from| self.tickets_by_tag.range((from, Unbounded)));
+        let taken: Vec<_> = all.take(most).map(|(tag, id)| (*tag, *id)).collect();
+        let last = taken.last().filter(|_| taken.len() == most);
+        self.unchecked = last.map(|(tag, _)| Excluded(*tag));
+        taken
+    }
+
+    /// The identity of a caller that waits for a ticket.
+    pub(in crate::node) fn caller(
         &self,
-    ) -> impl Iterator<Item = (Tag, (&Identity, ZoneId), TicketId)> {
-        self.tickets.iter().flat_map(|(ticket, waiters)| {
-            let tags = waiters.tags.iter();
-            tags.map(|(tag, (_, identity))| (*tag, (identity, waiters.zone), *ticket))
-        })
+        ticket: TicketId,
+        tag: Tag,
+    ) -> Option<(&Identity, ZoneId)> {
+        let waiters = self.tickets.get(&ticket)?;
+        Some((&waiters.tags.get(&tag)?.1, waiters.zone))
     }
 
     /// At most so many of the callers that wait for a ticket.

@@ -3,10 +3,10 @@
 use super::backlog::ReadyQuery;
 use crate::config::{Identity, Reach};
 use crate::ids::ZoneId;
-use crate::limits::{DEADLOCK_VISITS_MAX, PACE_LOOKS_MAX};
+use crate::limits::PACE_LOOKS_MAX;
 use crate::machine::ReadBudget;
 use crate::machine::answer::Refusal;
-use crate::machine::command::Command;
+use crate::machine::command::{Command, Operation};
 use crate::node::Node;
 use crate::node::input::{Query, Verify};
 use crate::node::output::{Failure, Reply};
@@ -165,7 +165,9 @@ impl Node {
     }
 
     fn foresee(&self, command: &Command, reader: Reader<'_>, budget: &mut ReadBudget) -> Reply {
-        budget.count(DEADLOCK_VISITS_MAX);
+        if matches!(command.operation, Operation::Configure(_)) {
+            budget.count(CONFIG_WORK);
+        }
         let mut outcome = self.machine.dry_run(command);
         if let DryRun::Fail(refusal) = &mut outcome {
             leave_out_others(refusal, reader.sight);

@@ -26,24 +26,17 @@ impl Lane {
     pub(super) const ALL: [Self; 3] = [Self::Single, Self::Page, Self::Scan];
 
     const fn of(query: &Query) -> Self {
-        match query {
-            Query::Config
-            | Query::Snapshot
-            | Query::Inspect { .. }
-            | Query::Verify(_)
-            | Query::Position { .. }
-            | Query::Explain(_)
-            | Query::Events(EventQuery {
-                of: Scope::Lock(_), ..
-            }) => Self::Single,
-            Query::List(_)
-            | Query::Events(_)
-            | Query::Sessions(_)
-            | Query::SessionContents { .. }
-            | Query::Waiting(_)
-            | Query::Limits(_)
-            | Query::Items(_)
-            | Query::Queues(_) => Self::Page,
+        let is_of_one = matches!(
+            query,
+            Query::Events(EventQuery {
+                of: Scope::Lock(_),
+                ..
+            })
+        );
+        if query.is_list() && !is_of_one {
+            Self::Page
+        } else {
+            Self::Single
         }
     }
 }
@@ -55,8 +48,6 @@ pub(super) struct ReadyQuery {
     pub(super) query: Query,
     /// The leader's agreed time when it was asked.
     pub(super) stamp: ClusterTime,
-    /// For a watch: how long it waits if there are no events yet.
-    pub(super) wait_ms: Option<u64>,
     /// How far its search has come, and under which configuration.
     pub(super) progress: Option<(ChangeId, Box<Progress>)>,
 }
@@ -89,12 +80,6 @@ impl Backlog {
 
     pub(super) fn contains(&self, tag: Tag) -> bool {
         self.queries.contains_key(&tag)
-    }
-
-    /// The work of all rounds and lanes.
-    pub(super) fn work(&self) -> u64 {
-        let work = |lane: &LaneState| u64::try_from(lane.work).unwrap_or_default();
-        self.lanes.iter().map(work).sum()
     }
 
     /// Whether a query waits only for a budget.

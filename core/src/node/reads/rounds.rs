@@ -1,7 +1,8 @@
 //! Answers queries within the budget of a round, which ends with `Input::Flush`.
 //!
 //! A query that gets its turn may do a whole budget of work, and then build one page. So each of the
-//! three lanes does less than two budgets and one page in a round.
+//! three lanes does less than two budgets and one page in a round. A slice is charged at least the
+//! records that it visited, so a query that counts too little cannot take more than its share.
 
 use super::backlog::{Lane, ReadyQuery};
 use crate::config::Identity;
@@ -9,9 +10,8 @@ use crate::ids::{Tag, ZoneId};
 use crate::limits::READ_PAUSE;
 use crate::machine::ReadBudget;
 use crate::node::Node;
-use crate::node::input::{Query, Watch, Watched};
+use crate::node::input::Query;
 use crate::node::output::{Failure, Guessed, Reply};
-use crate::query::{EventId, EventQuery};
 use crate::time::ClusterTime;
 use core::task::Poll;
 
@@ -24,49 +24,21 @@ impl Node {
         query: Query,
         stamp: ClusterTime,
     ) {
-        if !(matches!(query, Query::Snapshot) && self.await_snapshot(tag)) {
-            self.enqueue(tag, by, (query, None), stamp);
+        if matches!(query, Query::Snapshot) && self.await_snapshot(tag) {
+            return;
         }
-    }
-
-    /// Begins a watch. If events have happened since its position, they are searched like a query.
-    pub(in crate::node) fn begin_watch(
-        &mut self,
-        tag: Tag,
-        by: (&Identity, ZoneId),
-        Watch { what, wait_ms }: Watch,
-    ) -> Result<(), Failure> {
-        let history = self.machine.history(by.1);
-        let is_behind = |after: EventId| history.is_some_and(|all| all.count_after(after) > 0);
-        match what {
-            Watched::Locks(query) if query.after.is_some_and(is_behind) => {
-                let asked = (Query::Events(query), Some(wait_ms));
-                self.enqueue(tag, by, asked, self.machine.stamp());
-                Ok(())
-            }
-            Watched::Locks(_) | Watched::Position { .. } => {
-                self.watch(tag, by, Watch { what, wait_ms })
-            }
-        }
-    }
-
-    fn enqueue(
-        &mut self,
-        tag: Tag,
-        (identity, zone): (&Identity, ZoneId),
-        (query, wait_ms): (Query, Option<u64>),
-        stamp: ClusterTime,
-    ) {
         let ready = ReadyQuery {
-            by: (identity.clone(), zone),
+            by: (by.0.clone(), by.1),
             query,
             stamp,
-            wait_ms,
             progress: None,
         };
         self.reads.backlog.add(tag, ready);
         self.serve_backlog();
-        if let Some(tag) = self.reads.backlog.remove_excess(self.limits.queues.reads) {
+        // A watcher has its own place, also while its events are searched.
+        let most = self.limits.queues.reads + self.watches.len();
+        if let Some(tag) = self.reads.backlog.remove_excess(most) {
+            self.watches.gone(tag);
             self.fail(tag, Failure::Busy);
         }
     }
@@ -87,6 +59,7 @@ impl Node {
     /// Gives the next round its budget.
     pub(in crate::node) fn end_round(&mut self) {
         self.reads.backlog.end_round();
+        self.watches.end_round();
     }
 
     pub(super) fn tick_backlog(&mut self) {
@@ -109,39 +82,30 @@ impl Node {
         for lane in Lane::ALL {
             while let Some((tag, mut ready)) = self.reads.backlog.begin_turn(lane, most) {
                 let mut budget = ReadBudget::new(most);
-                let unfinished = match self.resume_query(&mut ready, &mut budget) {
+                let slice = || self.resume_query(&mut ready, &mut budget);
+                let (result, visits) = self.machine.count_visits(slice);
+                self.reads.work += u64::try_from(budget.spent()).unwrap_or_default();
+                let unfinished = match result {
                     Poll::Ready(reply) => {
                         self.finish_query(tag, *ready, reply);
                         None
                     }
                     Poll::Pending => Some((tag, ready)),
                 };
-                self.reads
-                    .backlog
-                    .end_turn(lane, budget.spent(), unfinished);
+                let work = budget.spent().max(visits);
+                self.reads.backlog.end_turn(lane, work, unfinished);
             }
         }
         self.plan_backlog();
     }
 
     fn finish_query(&mut self, tag: Tag, ready: ReadyQuery, reply: Reply) {
-        let by = (&ready.by.0, ready.by.1);
-        match (ready.query, ready.wait_ms, &reply) {
-            (Query::Events(query), Some(wait_ms), Reply::Events { page, .. })
-                if page.transitions.is_empty() && !page.is_cut =>
-            {
-                let after = Some(page.upto);
-                let what = Watched::Locks(EventQuery { after, ..query });
-                if let Err(why) = self.watch(tag, by, Watch { what, wait_ms }) {
-                    self.fail(tag, why);
-                }
-                return;
-            }
-            (Query::Verify(verify), _, Reply::Failed(Failure::BadProof)) => {
-                let (key, fence) = (verify.key, verify.fence);
-                self.note_wrong(by.1, Guessed::Grant { key, fence });
-            }
-            _ => {}
+        if self.watches.has(tag) {
+            return self.on_events_searched(tag, reply);
+        }
+        if let (Query::Verify(verify), Reply::Failed(Failure::BadProof)) = (ready.query, &reply) {
+            let (key, fence) = (verify.key, verify.fence);
+            self.note_wrong(ready.by.1, Guessed::Grant { key, fence });
         }
         self.reply(tag, reply);
     }

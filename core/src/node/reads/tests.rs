@@ -8,16 +8,9 @@ fn at(ms: u64) -> HostTime {
 
 /// Sends one query to the leader under `nonce`.
 fn send(reads: &mut Reads, nonce: u64, ms: u64) {
-    let asked = PendingQuery {
-        tag: Tag {
-            conn: 1,
-            request: nonce,
-        },
-        question: Question::Query(Default::default(), Query::Config),
-        born: at(0),
-    };
+    let (conn, request) = (1, nonce);
     let batch = Batch {
-        asked: alloc::vec![asked],
+        asked: alloc::vec![(Tag { conn, request }, nonce)],
         sent_at: at(ms),
         at: None,
     };

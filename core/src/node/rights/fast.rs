@@ -48,7 +48,7 @@ pub(in crate::node) type Rate = (Bytes, NonZeroU32);
 impl Node {
     /// The limits per second for which a request counts. A retry counts for none.
     pub(in crate::node) fn rates_for(
-        &self,
+        &mut self,
         user: &Bytes,
         (zone, client): (ZoneId, Client),
         ask: &Ask,
@@ -64,7 +64,7 @@ impl Node {
             .into_iter()
             .chain(of_zone.map(|rate| (Bytes::new(), rate)));
         let rates: Vec<Rate> = rates.collect();
-        let is_retry =
+        let mut is_retry =
             || self.machine.has_request(zone, client) || self.pending.has_request(zone, client);
         if rates.is_empty() || is_retry() {
             return Vec::new();

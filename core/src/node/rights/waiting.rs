@@ -3,6 +3,7 @@
 use super::DeniedTarget;
 use crate::config::{Identity, Reach, Unauthenticated, Verb};
 use crate::ids::ZoneId;
+use crate::limits::DISMISSALS_MAX;
 use crate::machine::Found;
 use crate::machine::answer::{Answer, Event, Refusal};
 use crate::node::output::Failure;
@@ -43,10 +44,26 @@ impl Node {
         let rights = self.machine.shared().rights();
         let next = rights.next_key_expiry(self.agreed_time());
         self.next_key_expiry = next.unwrap_or(ClusterTime::MAX);
-        self.reauthorize_watchers();
+        self.check_all_watchers();
+        self.pending.mark_unchecked();
+        self.continue_reauthorizing();
+    }
+
+    /// Whether some waiting callers were not checked since rights changed. None of them gets a grant
+    /// without a check ([`Self::why_barred`]).
+    pub(in crate::node) const fn is_reauthorizing(&self) -> bool {
+        self.pending.has_unchecked()
+    }
+
+    /// Checks some of those callers.
+    pub(in crate::node) fn continue_reauthorizing(&mut self) {
+        let unchecked = self.pending.take_unchecked(DISMISSALS_MAX);
         let mut reaches = BTreeMap::new();
         let mut barred = Vec::new();
-        for (tag, by, ticket) in self.pending.callers() {
+        for (tag, ticket) in unchecked {
+            let Some(by) = self.pending.caller(ticket, tag) else {
+                continue;
+            };
             let reach = reaches.entry(by);
             let reach = reach.or_insert_with(|| self.reach_of(by, Verb::Lock));
             // A conversion replaces the token of a holder, which needs the new one to release the lock.
@@ -71,7 +88,7 @@ impl Node {
         }
     }
 
-    /// Tells the callers of claims whose waits ended in an entry that changed rights to ask again.
+    /// Tells the callers of claims whose waits ended before their rights were checked to ask again.
     /// The log answers with a timeout also if it was the right that ended.
     pub(in crate::node) fn doubt_timeouts(&mut self, events: &[Event]) {
         for event in events {

@@ -381,8 +381,8 @@ fn a_watch_searches_past_events_in_slices_and_then_waits() {
     let wait_ms = 50_000;
     let (tag, input) = large.request(2, Ask::Watch(Watch { what, wait_ms }));
     assert_eq!(large.round(vec![input]).0, []);
-    assert_eq!(large.node().watches.len(), 0);
-    while large.node().watches.len() == 0 {
+    assert_eq!(large.node().reads.backlog_len(), 1);
+    while large.node().reads.backlog_len() > 0 {
         assert_eq!(large.round(Vec::new()).0, []);
     }
     large.world.ask(1, Client::None, acquire("later", 0));
@@ -395,8 +395,38 @@ fn the_work_of_a_node_includes_a_loop_that_counts_nothing_itself() {
     let mut large = Large::new(100);
     let node = large.node();
     let (before, digest) = (node.work(), node.machine.digest());
-    let now = (node.machine.applied(), node.machine.stamp());
-    let records = node.machine.older(now) as u64;
-    assert!(records > 400 && node.work() - before >= records);
+    assert_eq!(node.machine.callers_at(NodeId::new(1)).len(), 101);
+    assert!(node.work() - before >= 101);
     assert_eq!(node.machine.digest(), digest);
+}
+
+#[test]
+fn a_watcher_of_a_congested_connection_gets_its_event_later() {
+    let mut large = Large::new(2);
+    let what = Watched::Locks(EventQuery {
+        of: Scope::Lock(key("later")),
+        after: None,
+        limit: 9,
+    });
+    let congestion = |is_congested| Input::Congestion {
+        conn: 2,
+        is_congested,
+    };
+    let watch = |wait_ms| {
+        let what = what.clone();
+        Ask::Watch(Watch { what, wait_ms })
+    };
+    let [(short, first), (long, second)] = [5, 50_000].map(|ms| large.request(2, watch(ms)));
+    large.round(vec![first, second, congestion(true)]);
+    let before = EventId::end_of(large.node().machine.applied());
+    large.world.ask(1, Client::None, acquire("later", 0));
+    large.world.run(MS * 10);
+    assert_eq!(large.world.reply(long), None);
+    // The end of a wait does not skip the event.
+    let ended = large.world.reply(short);
+    assert!(matches!(ended, Some(Reply::Events { page, .. }) if page.upto == before));
+    large.world.step(1, congestion(false));
+    large.world.run(MS);
+    let reply = large.world.reply(long);
+    assert!(matches!(reply, Some(Reply::Events { page, .. }) if page.transitions.len() == 1));
 }

@@ -17,6 +17,7 @@ mod audited;
 mod cut_off;
 mod ended;
 mod guesses;
+mod large;
 mod logged;
 mod quota;
 mod reserved;

@@ -1,0 +1,205 @@
+//! The watchers of a server, and which of them must be checked.
+//!
+//! A watcher is *idle* while nothing may have happened to it. Otherwise it is *due* for a check, or
+//! its search for events is in the backlog of queries.
+
+use crate::config::Identity;
+use crate::hash::hash64;
+use crate::ids::{Tag, ZoneId};
+use crate::node::counted_map::CountedMap;
+use crate::node::input::Watched;
+use crate::query::{EventId, EventQuery, Scope};
+use crate::time::HostTime;
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::vec::Vec;
+use core::ops::Bound::{self, Excluded, Unbounded};
+use core::time::Duration;
+
+#[derive(Debug)]
+pub(super) struct Watcher {
+    pub(super) by: (Identity, ZoneId),
+    pub(super) what: Watched,
+    wait: Duration,
+    /// When it gets the answer that nothing happened. The wait begins when it is first idle.
+    until: Option<HostTime>,
+}
+
+impl Watcher {
+    pub(super) const fn by(&self) -> (&Identity, ZoneId) {
+        (&self.by.0, self.by.1)
+    }
+
+    pub(super) const fn has_waited(&self) -> bool {
+        self.until.is_some()
+    }
+
+    /// The zone and a hash of the lock, if this watches a single one.
+    fn lock(&self) -> Option<(ZoneId, u64)> {
+        match &self.what {
+            Watched::Locks(EventQuery {
+                of: Scope::Lock(key),
+                ..
+            }) => Some((self.by.1, hash64(key.as_bytes()))),
+            Watched::Locks(_) | Watched::Position { .. } => None,
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Watchers {
+    all: CountedMap<Tag, Watcher>,
+    ends: BTreeSet<(HostTime, Tag)>,
+    /// The idle watchers of one lock.
+    of_one: BTreeMap<(ZoneId, u64), BTreeSet<Tag>>,
+    /// The idle watchers of many locks or of a queue.
+    of_many: BTreeSet<Tag>,
+    /// Groups of due watchers, which have missed nothing up to an event. Some may have gone.
+    due: VecDeque<(EventId, BTreeSet<Tag>)>,
+    /// The watchers in `of_many` from here on are due.
+    many_due: Option<Bound<Tag>>,
+}
+
+impl Watchers {
+    pub(super) fn len(&self) -> usize {
+        self.all.len()
+    }
+
+    pub(super) fn visits(&self) -> u64 {
+        self.all.visits()
+    }
+
+    pub(super) fn get(&self, tag: Tag) -> Option<&Watcher> {
+        self.all.get(&tag)
+    }
+
+    pub(super) fn first(&self, most: usize) -> Vec<Tag> {
+        self.all.keys().take(most).copied().collect()
+    }
+
+    /// The watcher whose wait ends first.
+    pub(super) fn first_end(&self) -> Option<(HostTime, Tag)> {
+        self.ends.first().copied()
+    }
+
+    pub(super) fn has_of_one(&self) -> bool {
+        !self.of_one.is_empty()
+    }
+
+    pub(super) fn has_of_many(&self) -> bool {
+        !self.of_many.is_empty()
+    }
+
+    pub(super) fn has_due(&self) -> bool {
+        !self.due.is_empty() || self.are_many_due()
+    }
+
+    pub(super) const fn are_many_due(&self) -> bool {
+        self.many_due.is_some()
+    }
+
+    /// Whether this is a watcher of one lock that has missed no event.
+    pub(super) fn is_up_to_date(&self, tag: Tag) -> bool {
+        let lock = self.all.get(&tag).and_then(Watcher::lock);
+        let idle = lock.and_then(|lock| self.of_one.get(&lock));
+        idle.is_some_and(|tags| tags.contains(&tag))
+    }
+
+    /// Adds a watcher, which is due.
+    pub(super) fn add(&mut self, tag: Tag, by: (Identity, ZoneId), what: Watched, wait: Duration) {
+        let watcher = Watcher {
+            by,
+            what,
+            wait,
+            until: None,
+        };
+        self.all.insert(tag, watcher);
+        self.make_due(tag);
+    }
+
+    pub(super) fn remove(&mut self, tag: Tag) {
+        let Some(watcher) = self.all.remove(&tag) else {
+            return;
+        };
+        if let Some(until) = watcher.until {
+            self.ends.remove(&(until, tag));
+        }
+        self.of_many.remove(&tag);
+        if let Some(lock) = watcher.lock()
+            && let Some(tags) = self.of_one.get_mut(&lock)
+        {
+            tags.remove(&tag);
+            if tags.is_empty() {
+                self.of_one.remove(&lock);
+            }
+        }
+    }
+
+    /// Records that nothing happened to the locks of a watcher up to here.
+    pub(super) fn advance(&mut self, tag: Tag, upto: EventId) {
+        if let Some(Watched::Locks(query)) = self.all.get_mut(&tag).map(|it| &mut it.what) {
+            query.after = query.after.max(Some(upto));
+        }
+    }
+
+    /// Begins the wait of a watcher, unless that has begun.
+    pub(super) fn begin_wait(&mut self, tag: Tag, now: HostTime) {
+        if let Some(watcher) = self.all.get_mut(&tag).filter(|it| it.until.is_none()) {
+            let until = *watcher.until.insert(now.plus(watcher.wait));
+            self.ends.insert((until, tag));
+        }
+    }
+
+    pub(super) fn make_idle(&mut self, tag: Tag) {
+        match self.all.get(&tag).map(Watcher::lock) {
+            Some(Some(lock)) => drop(self.of_one.entry(lock).or_default().insert(tag)),
+            Some(None) => drop(self.of_many.insert(tag)),
+            None => {}
+        }
+    }
+
+    /// For a watcher that is not idle.
+    pub(super) fn make_due(&mut self, tag: Tag) {
+        self.due.push_back((EventId::default(), [tag].into()));
+    }
+
+    /// The watchers of this lock may have an event after `told`.
+    pub(super) fn make_lock_due(&mut self, zone: ZoneId, key: &[u8], told: EventId) {
+        let tags = self.of_one.remove(&(zone, hash64(key)));
+        self.due.extend(tags.map(|tags| (told, tags)));
+    }
+
+    /// The same for all watchers of one lock, in one zone or in all.
+    pub(super) fn make_locks_due(&mut self, zone: Option<ZoneId>, told: EventId) {
+        let is_meant = |of: ZoneId| zone.is_none_or(|zone| zone == of);
+        let groups = self.of_one.extract_if(.., |(of, _), _| is_meant(*of));
+        self.due.extend(groups.map(|(_, tags)| (told, tags)));
+    }
+
+    pub(super) fn make_many_due(&mut self) {
+        self.many_due = self.has_of_many().then_some(Unbounded);
+    }
+
+    /// Takes the next due watcher, which may have gone.
+    pub(super) fn take_due(&mut self) -> Option<Tag> {
+        if let Some((told, tags)) = self.due.front_mut() {
+            let (told, tag) = (*told, tags.pop_first()?);
+            if tags.is_empty() {
+                self.due.pop_front();
+            }
+            self.advance(tag, told);
+            return Some(tag);
+        }
+        let from = self.many_due.take()?;
+        let tag = *self.of_many.range((from, Unbounded)).next()?;
+        self.of_many.remove(&tag);
+        self.many_due = Some(Excluded(tag));
+        Some(tag)
+    }
+
+    pub(super) fn is_sound(&self) -> bool {
+        let idle = || self.of_one.values().flatten().chain(&self.of_many);
+        let waiting = self.all.values().filter(|it| it.has_waited());
+        self.ends.len() == waiting.count()
+            && idle().all(|tag| self.get(*tag).is_some_and(Watcher::has_waited))
+    }
+}
