@@ -4,11 +4,12 @@
 //! 9113 has removed it.
 
 use crate::hang_up::{Count, Socket};
+use crate::page_limit::PageLimit;
 use axum::Router;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use hyper::service::{Service, service_fn};
-use hyper::{Request, Version};
+use hyper::{Method, Request, Version};
 use hyper_util::server::conn::auto;
 use hyper_util::service::TowerToHyperService;
 use std::convert::Infallible;
@@ -70,12 +71,19 @@ pub(crate) async fn connection(
         let from = from.ip();
         tracing::info!(target: "audit", user = "root", %from, "an operator with the token key connected");
     }
+    let page_limit = PageLimit::new();
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(from.ip());
         request.extensions_mut().insert(caller.clone());
         // With HTTP/2 hyper always continues to read.
         if request.version() < Version::HTTP_2 {
             request.extensions_mut().insert(waits.clone());
+        }
+        // A claim that searches for its locks must not keep a place while it waits.
+        let is_limited = request.version() >= Version::HTTP_2 && request.method() == Method::GET;
+        let permit = is_limited.then(|| page_limit.for_request());
+        if let Some(permit) = &permit {
+            request.extensions_mut().insert(permit.clone());
         }
         let open = open.one_more();
         let answer = routes.call(request);
@@ -84,7 +92,14 @@ pub(crate) async fn connection(
             let _open = &open;
             error
         };
-        async move { Ok::<_, Infallible>(answer.await?.map(|body| body.map_err(keep_open))) }
+        let keep_place = move |body| match permit {
+            Some(permit) => permit.keep_for(body),
+            None => body,
+        };
+        async move {
+            let answer = answer.await?.map(keep_place);
+            Ok::<_, Infallible>(answer.map(|body| body.map_err(keep_open)))
+        }
     });
     let bound = protocols();
     let socket = Socket::new(stream);

@@ -10,6 +10,7 @@ use crate::hang_up::{Count, CountGuard};
 use crate::keyring::Keyrings;
 use crate::keys;
 use crate::metrics::HttpMetrics;
+use crate::page_limit::PagePermit;
 use crate::pages::Pages;
 use crate::params::Params;
 use crate::problem::Problem;
@@ -294,6 +295,13 @@ impl Context {
 
     /// Sends a query, or a request of `client` that is only to be explained.
     pub(crate) async fn read_as(&self, client: Client, ask: Ask) -> Result<Reply, Problem> {
+        if let Ask::Read(query) | Ask::Stale(query) = &ask
+            && query.is_list()
+            && let Some(permit) = self.head.extensions.get::<PagePermit>()
+            && !permit.acquire().await
+        {
+            return Err(Problem::failed(&Failure::Busy));
+        }
         let mut call = self.call(client, ask)?;
         match call.reply().await {
             Ok(Reply::Failed(failure)) => Err(Problem::failed(&failure)),

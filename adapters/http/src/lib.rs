@@ -39,6 +39,7 @@ mod limit_use;
 mod metrics;
 mod openapi;
 mod operation;
+mod page_limit;
 mod pages;
 mod params;
 mod problem;

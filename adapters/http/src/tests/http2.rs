@@ -3,11 +3,12 @@
 use super::sockets::serve_at_free_port;
 use super::world::{World, test};
 use crate::connection::{HEAD_PATIENCE, STREAMS_MAX, connection};
+use crate::page_limit::LISTS_MAX;
 use axum::body::{Body, to_bytes};
 use axum::http::{Request, Response};
 use bytes::BytesMut;
 use hyper::body::Incoming;
-use hyper::client::conn::http2::{SendRequest, handshake};
+use hyper::client::conn::http2::{Builder, SendRequest, handshake};
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
 use std::net::SocketAddr;
@@ -217,5 +218,40 @@ fn an_idle_connection_is_closed_and_a_waiting_one_is_not() {
         assert_eq!(waited.status(), 423);
         let closed = clock::timeout(HEAD_PATIENCE / 3, closed);
         assert!(closed.await.is_some(), "it is silent, and connected");
+    });
+}
+
+#[test]
+fn a_connection_that_reads_no_pages_has_only_a_few_built() {
+    test(async {
+        let world = World::real().await;
+        for lock in 0..20 {
+            assert_eq!(world.post(&format!("/v1/locks/{lock}")).await.status, 200);
+        }
+        let address = serve_at_free_port(&world).await;
+        let stream = TokioIo::new(Stream::connect(address).await.expect("it listens"));
+        let mut builder = Builder::new(Executor);
+        let connected = builder.initial_stream_window_size(1024).handshake(stream);
+        let (sender, driver) = connected.await.expect("it speaks HTTP/2");
+        drop(spawn(async { drop(driver.await) }));
+        let mut caller = Caller(sender);
+        // After this answer the server knows the window.
+        assert_eq!(caller.post("/v1/locks/first").await.status(), 200);
+        let mut list = || {
+            let request = Request::get("http://localhost/v1/locks").body(Body::empty());
+            caller.0.send_request(request.expect("it is a request"))
+        };
+        let mut unread = Vec::new();
+        for _ in 0..LISTS_MAX {
+            unread.push(list().await.expect("it is answered"));
+        }
+        let further = list();
+        // Other requests do not wait, and the further list is built after this one.
+        assert_eq!(caller.post("/v1/locks/second").await.status(), 200);
+        assert_eq!(caller.post("/v1/locks/third").await.status(), 200);
+        let count = |page: Value| page["locks"].as_array().map(Vec::len);
+        assert_eq!(count(json(unread.remove(0)).await), Some(21));
+        let further = further.await.expect("it is answered");
+        assert_eq!(count(json(further).await), Some(23));
     });
 }
