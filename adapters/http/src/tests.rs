@@ -12,6 +12,7 @@ mod face;
 mod hang_up;
 mod hostile;
 mod http2;
+mod large;
 mod limits;
 mod lists;
 mod manual;

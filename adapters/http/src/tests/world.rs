@@ -123,6 +123,16 @@ pub(super) fn config(servers: u64) -> Config {
     config.expect("it is a cluster")
 }
 
+/// A node at its first start.
+pub(super) fn boot(config: &Config, now: HostTime) -> Node {
+    let recovered = Recovered {
+        boot: Boot::new(1),
+        ..Recovered::default()
+    };
+    let (origin, secrets) = (Origin::of(config, Fence::new(1000)), Secrets::new([9; 32]));
+    Node::boot(config, origin, recovered, None, &secrets, Seed::new(1), now)
+}
+
 /// A running server, and the connections to it.
 pub(super) struct World {
     pub(super) sender: NodeSender,
@@ -180,23 +190,7 @@ impl World {
     /// One server of a cluster of `servers`. The others do not run.
     pub(super) async fn of_servers(servers: u64) -> Self {
         let config = config(servers);
-        let recovered = Recovered {
-            boot: Boot::new(1),
-            ..Recovered::default()
-        };
-        let secrets = Secrets::new([9; 32]);
-        let floor = Fence::new(1000);
-        let seed = Seed::new(1);
-        let now = clock::now();
-        let node = Node::boot(
-            &config,
-            Origin::of(&config, floor),
-            recovered,
-            None,
-            &secrets,
-            seed,
-            now,
-        );
+        let node = boot(&config, clock::now());
         Self::start(node, config, WAIT_MARGIN).await
     }
 
@@ -210,7 +204,8 @@ impl World {
         Self::start(Script(replies), config(3), Duration::ZERO).await
     }
 
-    async fn start(node: impl Steps, config: Config, wait_margin: Duration) -> Self {
+    /// A server with this node.
+    pub(super) async fn start(node: impl Steps, config: Config, wait_margin: Duration) -> Self {
         let (sender, inbox) = NodeSender::new();
         let registry = Registry::new();
         sender.refused().show(&registry);
