@@ -321,6 +321,12 @@ pub const ZONE_ITEM_BYTES_MAX: usize = 256 << 20;
 /// Different combinations of queue, selector, order and tolerated taints with which the workers of
 /// one zone wait. Each push checks those of its queue. A queue remembers as many round robins.
 pub const SELECTORS_MAX: usize = 256;
+/// Such combinations for which a zone remembers the channels that they reject: all that wait, and some
+/// that do not.
+pub const WORKER_KINDS_KEPT: usize = SELECTORS_MAX + 64;
+/// Steps of the searches for channels in one entry, of which one zone gets half. A step skips a channel
+/// for good (rule 42).
+pub const SEARCH_STEPS_MAX: usize = 768;
 /// The longest delay of an item, a year.
 pub const ITEM_DELAY_MS_MAX: u64 = 365 * 24 * 3_600_000;
 /// The attempts of an item whose client names no number.

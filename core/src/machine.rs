@@ -47,7 +47,7 @@ use snapshot::Schedule;
 use state::{Grace, Lock, Zone};
 use store::{Grants, Items, Locks, Metadata, Queues, Requests, Rules, Sessions, Tickets, Users};
 use table::Ref;
-use work_queue::Workers;
+use work_queue::{Searches, Workers};
 
 pub mod answer;
 mod any;
@@ -178,6 +178,8 @@ pub struct Limits {
     pub item_bytes: usize,
     /// Different requests with which the workers of one zone wait.
     pub selectors: usize,
+    /// Steps of the searches for channels in one entry.
+    pub search_steps: usize,
     /// Zones of the cluster.
     pub zones: usize,
     /// Events that a server remembers. Only this limit may differ between servers.
@@ -209,6 +211,7 @@ impl Default for Limits {
             queue_bytes: limits::QUEUE_BYTES_MAX,
             item_bytes: limits::ZONE_ITEM_BYTES_MAX,
             selectors: limits::SELECTORS_MAX,
+            search_steps: limits::SEARCH_STEPS_MAX,
             zones: limits::ZONES_MAX,
             history: limits::HISTORY_MAX,
             snapshot_bytes: limits::SNAPSHOT_BYTES,
@@ -281,6 +284,7 @@ pub struct Machine {
     rules: Rules,
     items: Items,
     workers: Workers,
+    searches: Searches,
 
     upgrade: Upgrade,
     /// The events of locks. They are not part of the agreed state.
@@ -481,6 +485,7 @@ impl Machine {
             events.push(Event::Answered { command_id, answer });
         }
         self.later = later;
+        self.end_searches();
         self.users.forget_idle();
         self.applied = slot;
         self.snapshots.count(entry, &self.limits);

@@ -198,6 +198,13 @@ fn put_parts(scratch: &mut Vec<u8>, parts: &Parts) {
     }
 }
 
+impl Answer {
+    /// Whether the command is proposed again, so that its retry must find no answer.
+    const fn is_undecided(&self) -> bool {
+        matches!(self, Self::Refused(Refusal::Outdated))
+    }
+}
+
 impl Outcome {
     fn of(answer: &Answer) -> Self {
         if let Answer::Released {
@@ -321,6 +328,11 @@ impl Machine {
         }
         let at = self.requests.insert(zone, id, hash);
         let (answer, outcome) = self.operate(origin, command, RequestSource::Key(at), events);
+        if answer.is_undecided() {
+            self.forget_later(at);
+            self.requests.forget(at);
+            return answer;
+        }
         let outcome = outcome.unwrap_or_else(|| Outcome::of(&answer));
         let bound = outcome.is_bound();
         *self.requests.outcome_mut(at) = outcome.clone();
@@ -373,7 +385,7 @@ impl Machine {
         let (answer, outcome) =
             self.operate(origin, command, RequestSource::Session(at, seq), events);
         // The session may have closed itself.
-        if self.session_of(command.zone, id) == Some(at) {
+        if self.session_of(command.zone, id) == Some(at) && !answer.is_undecided() {
             let outcome = outcome.unwrap_or_else(|| Outcome::of(&answer));
             let answers = self.sessions.answers_mut(at);
             let place = answers.partition_point(|answer| answer.seq < seq);

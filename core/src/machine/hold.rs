@@ -180,6 +180,7 @@ impl Machine {
     /// must then call.
     pub(super) fn end(&mut self, at: Ref<Grant>, events: &mut Vec<Event>) {
         self.put_back(at, false);
+        self.reopen_groups_of(at);
         self.disown(at, events);
         let user = self.grants.at(at).user;
         if user.is_some() {

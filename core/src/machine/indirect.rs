@@ -23,7 +23,7 @@ use super::queue_key::QueueKey;
 use super::state::{Lock, Outcome, QueueEntry, Ticket, TicketAction, WaitQueue};
 use super::store::Turn;
 use super::table::Ref;
-use super::work_queue::Take;
+use super::work_queue::{Search, Take, Unfinished};
 use super::{Machine, Origin};
 use crate::config::Access;
 use crate::ids::ZoneId;
@@ -60,6 +60,8 @@ impl Parts {
 }
 
 const MANAGED: &str = "only servers take the counter of a limit, or a channel of a queue";
+
+const UNEXPLAINED: &str = "this worker skips too many channels to be explained; servers remember those after its first take, so explain it then";
 
 impl Acquire {
     /// Checks the keys that belong to limits and work queues.
@@ -131,18 +133,19 @@ impl Machine {
     }
 
     /// Finds the locks of an indirect claim. It keeps waiting for the lock `stands` while that stops
-    /// it. `passed` counts the channels that were searched.
+    /// it. The refusal is `Outdated` if the search for a channel is unfinished.
     pub(super) fn resolve(
         &self,
         (zone, asked): (ZoneId, &Parts),
         (queue_key, stands): (QueueKey, Option<&[u8]>),
-        passed: &mut usize,
+        search: &mut Search,
     ) -> Result<Resolved, Refusal> {
         let own = asked.last();
         let permits = (own.mode == Mode::Shared).then(|| own.key.permits());
         let Some(n) = permits.flatten() else {
             let is_next = self.is_free_for(zone, queue_key, own);
-            let found = is_next.then(|| self.next_channel((zone, &own.key), queue_key, passed));
+            let found = is_next.then(|| self.next_channel((zone, &own.key), queue_key, search));
+            let found = found.transpose().map_err(|Unfinished| Refusal::Outdated)?;
             return Ok(found
                 .flatten()
                 .unwrap_or_else(|| Resolved::Blocked(own.clone())));
@@ -190,14 +193,14 @@ impl Machine {
         &self,
         (command, acquire): (&Command, &Acquire),
         (asked, queue_key): (&Parts, QueueKey),
-        passed: &mut usize,
+        search: &mut Search,
     ) -> Result<Resolved, Refusal> {
         let zone = command.zone;
         if self.shared.access(zone) != Access::Open {
             return Err(Refusal::ZoneClosed);
         }
         self.check_taints(zone, &acquire.parts, &acquire.tolerates)?;
-        let resolved = self.resolve((zone, asked), (queue_key, None), passed)?;
+        let resolved = self.resolve((zone, asked), (queue_key, None), search)?;
         let exceeded = match &resolved {
             Resolved::Free { parts, .. } => self.exceeded(zone, parts.len(), true),
             Resolved::Blocked(part) if acquire.wait_ms == 0 => {
@@ -224,11 +227,14 @@ impl Machine {
         (origin, command, acquire): (Origin, &Command, &Acquire),
         from: RequestSource,
     ) -> Result<(Answer, Option<Outcome>), Refusal> {
-        let (zone, asked, mut passed) = (command.zone, acquire.asked(), 0);
+        let (zone, asked) = (command.zone, acquire.asked());
         let queue_key = QueueKey::of_claim(self.stamp, acquire.priority, origin.ticket());
-        let judged = self.plan_indirect((command, acquire), (&asked, queue_key), &mut passed);
+        let own = (zone, &asked.last().key);
+        let (judged, passed) = self.searching(own, |machine, search| {
+            machine.plan_indirect((command, acquire), (&asked, queue_key), search)
+        });
         self.budget.spend_visits(passed);
-        let resolved = judged?;
+        let resolved = self.after_deferred_claims(own, queue_key, judged)?;
         let mut options = self.options_of(command, acquire, from.session());
         Ok(match resolved {
             Resolved::Free { parts, turn } => {
@@ -257,8 +263,11 @@ impl Machine {
         (command, acquire): (&Command, &Acquire),
         queue_key: QueueKey,
     ) -> Result<DryRun, Refusal> {
-        let resolved =
-            self.plan_indirect((command, acquire), (&acquire.asked(), queue_key), &mut 0);
+        let (asked, search) = (acquire.asked(), &mut Search::of_dry_run());
+        let resolved = self.plan_indirect((command, acquire), (&asked, queue_key), search);
+        if matches!(resolved, Err(Refusal::Outdated)) {
+            return Err(Refusal::Invalid { what: UNEXPLAINED });
+        }
         Ok(match resolved? {
             Resolved::Free { parts, .. } => DryRun::Get(visible(parts)),
             Resolved::Blocked(part) => {
@@ -311,11 +320,46 @@ impl Machine {
     pub(super) fn resolve_ticket(
         &self,
         (ticket, asked): (&Ticket, &Parts),
-        passed: &mut usize,
+        search: &mut Search,
     ) -> Result<Resolved, Refusal> {
         let stands = self.wanted_by(ticket).next();
         let stands = stands.map(|wanted| &*self.locks.at(wanted.lock).key);
-        self.resolve((ticket.zone, asked), (ticket.queue_key(), stands), passed)
+        self.resolve((ticket.zone, asked), (ticket.queue_key(), stands), search)
+    }
+
+    /// The locks of an indirect claim that is first in its queue. `None` if that is left to a later entry.
+    fn resolve_first(
+        &mut self,
+        queue: Ref<WaitQueue>,
+        (at, asked): (Ref<Ticket>, &Parts),
+    ) -> Option<Result<Resolved, Refusal>> {
+        // An unfinished search uses none of the entry's keys, which are also for what is due.
+        let may_resume = asked.is_for_item() && self.remembers_searches();
+        let is_left = if may_resume {
+            self.queues.at(queue).in_work
+        } else {
+            // Each command may serve one claim, but not each may search a whole queue.
+            let may_search = !asked.is_for_item() || self.budget.may_pass_channels();
+            !self.has_room_for(at, false) || !may_search
+        };
+        if is_left {
+            self.defer(queue);
+            return None;
+        }
+        let zone = self.tickets.at(at).zone;
+        let (resolved, passed) = self.searching((zone, &asked.last().key), |machine, search| {
+            machine.resolve_ticket((machine.tickets.at(at), asked), search)
+        });
+        self.budget.spend_channels(passed);
+        if matches!(resolved, Err(Refusal::Outdated)) {
+            self.postpone(zone, queue);
+            None
+        } else if may_resume && !self.has_room_for(at, false) {
+            self.defer(queue);
+            None
+        } else {
+            Some(resolved)
+        }
     }
 
     /// Serves an indirect claim that is first in its queue, or moves it to the queue of another lock.
@@ -326,14 +370,26 @@ impl Machine {
         (at, asked): (Ref<Ticket>, &Parts),
         events: &mut Vec<Event>,
     ) {
-        // Each command may serve one claim, but not each may search a whole queue.
-        let may_search = !asked.is_for_item() || self.budget.may_pass_channels();
-        if !self.has_room_for(at, false) || !may_search {
-            return self.defer(queue);
+        let (zone, turn) = (self.tickets.at(at).zone, self.tickets.at(at).queue_key());
+        let lock = self.queues.at(queue).lock;
+        self.serve_or_move(queue, (at, asked), events);
+        // The next claim goes before the marked workers, which would skip the channels of its counter.
+        let has_workers = self.remembers_searches() && self.workers.count_in(zone) > 0;
+        if has_workers && !asked.is_for_item() && self.first_turn_at(lock) != Some(turn) {
+            self.woken.push_front(lock);
         }
-        let (zone, mut passed) = (self.tickets.at(at).zone, 0);
-        let resolved = self.resolve_ticket((self.tickets.at(at), asked), &mut passed);
-        self.budget.spend_channels(passed);
+    }
+
+    fn serve_or_move(
+        &mut self,
+        queue: Ref<WaitQueue>,
+        (at, asked): (Ref<Ticket>, &Parts),
+        events: &mut Vec<Event>,
+    ) {
+        let (zone, queue_key) = (self.tickets.at(at).zone, self.tickets.at(at).queue_key());
+        let Some(resolved) = self.resolve_first(queue, (at, asked)) else {
+            return;
+        };
         let (parts, turn) = match resolved {
             Ok(Resolved::Free { parts, turn }) => (parts, turn),
             Ok(Resolved::Blocked(part)) => return self.wait_only_for(at, &[part]),
@@ -342,9 +398,13 @@ impl Machine {
         if self.shared.access(zone) == Access::Frozen {
             return self.end_ticket(at, Refusal::ZoneClosed, events);
         }
-        if let Some(workers) = self.earlier_worker(at, &parts) {
-            self.woken.push_front(self.queues.at(queue).lock);
-            return self.woken.push_front(workers);
+        match self.earlier_worker((zone, queue_key), &parts) {
+            Ok(Some(workers)) => {
+                self.woken.push_front(self.queues.at(queue).lock);
+                return self.woken.push_front(workers);
+            }
+            Ok(None) => {}
+            Err(Unfinished) => return self.postpone(zone, queue),
         }
         // The claim counts as one lock already.
         let exceeded = (parts.len() > 1).then(|| self.exceeded(zone, parts.len() - 1, true));

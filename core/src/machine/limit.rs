@@ -13,6 +13,7 @@ use super::key::{Key, KeyKind, LIMIT_NAME, LIMITS_NAME, Value, check_name, text_
 use super::parts::Part;
 use super::queue_key::QueueKey;
 use super::state::{Lock, Ticket};
+use super::store::Scope;
 use super::table::Ref;
 use super::u64_of;
 use crate::ids::ZoneId;
@@ -52,6 +53,11 @@ impl Limit {
     /// The name of the limit that this one overrides, if any.
     pub(crate) fn overrides(&self) -> Option<&str> {
         self.name.split_once('/').map(|(limit, _)| limit)
+    }
+
+    /// The number of permits of each of its counters.
+    pub(super) fn capacity(&self) -> u32 {
+        self.max.unwrap_or(PERMITS_MAX)
     }
 
     /// The key by which lists select and sort the limit: its group and its name.
@@ -124,7 +130,7 @@ impl Machine {
     ) -> Result<Vec<Part>, Refusal> {
         let applying = self.rules.applying(zone, pairs)?.into_iter();
         let counters = applying.filter(|it| !it.is_replaced).map(|it| {
-            let (key, capacity) = (it.counter, it.limit.max.unwrap_or(PERMITS_MAX));
+            let (key, capacity) = (it.counter, it.limit.capacity());
             let mode = Mode::Permits { n, capacity };
             Part { key, mode }
         });
@@ -187,6 +193,9 @@ impl Machine {
         let (limit, is_new) = self.plan_limit(zone, limit)?;
         if is_new && limit.overrides().is_some() {
             self.take_out_overridden(&limit);
+            self.items.reopen_limit(zone, &limit.name, Scope::Dissolve);
+        } else {
+            self.items.reopen_limit(zone, &limit.name, Scope::Limit);
         }
         self.rules.put(limit);
         self.reconsider(zone, events);
@@ -227,6 +236,7 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let overrides = u64_of(self.rules.remove(self.limit_named(zone, name)?));
+        self.dissolve_groups_of(zone, name);
         self.reconsider(zone, events);
         Ok(Answer::LimitRemoved { overrides })
     }
@@ -240,7 +250,12 @@ impl Machine {
             lock.zone == zone && matches!(kind, KeyKind::Counter | KeyKind::Workers)
         };
         let locks = self.queues.iter().map(|(_, queue)| queue.lock);
-        let locks: Vec<Ref<Lock>> = locks.filter(waits_for_limits).collect();
+        let mut locks: Vec<Ref<Lock>> = locks.filter(waits_for_limits).collect();
+        if self.remembers_searches() {
+            // Claims yield to earlier workers, but no claim knows those at other counters.
+            let is_for_workers = |at| KeyKind::of(&self.locks.at(at).key) == KeyKind::Workers;
+            locks.sort_by_cached_key(|at| (is_for_workers(*at), self.first_turn_at(*at)));
+        }
         self.budget.spend_visits(self.queues.len());
         self.woken.extend(locks);
         self.budget.allow_one();

@@ -133,6 +133,10 @@ impl Machine {
         if old.unwrap_or_default().max(version) > Version::default() {
             self.note_written(command, write);
         }
+        if write.taints.is_some() {
+            self.items
+                .forget_verdicts(command.zone, write.key.as_bytes());
+        }
         self.serve_workers_of(command.zone, &write.key, events);
         Ok(Answer::Written { version })
     }

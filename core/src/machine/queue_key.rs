@@ -51,6 +51,17 @@ impl QueueKey {
             ticket,
         }
     }
+
+    /// The turn of a claim with the result of [`Self::numbers`].
+    pub(super) const fn of_numbers(came: ClusterTime, ticket: TicketId) -> Self {
+        let rank = Rank::Waits;
+        Self { rank, came, ticket }
+    }
+
+    /// What orders the claims that hold nothing and have a client, for snapshots.
+    pub(super) const fn numbers(self) -> (ClusterTime, TicketId) {
+        (self.came, self.ticket)
+    }
 }
 
 impl Ticket {

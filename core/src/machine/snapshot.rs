@@ -11,13 +11,14 @@
 //! content = version u16 · numbers · shared configuration · zones · applied commands · work
 //!           · holder counts · locks · queues · sessions · requests · users · grants · holds
 //!           · tickets · queue entries · data on locks · limits · items · cursors
+//!           · groups of channels · reopenings · kinds of workers
 //!                                           little endian; cut into chunks at any byte
 //! zones, applied commands, work = count u32 · records
 //! table   = groups u32 · group*             one for each 64 slots, up to the last with a record
 //! group   = mask u64 · records              bit n: slot n of the group has a record
 //! ```
 //! A reference to a record is its slot number plus one; zero means none. A table refers only to
-//! tables before it, except for the ticket that a stored answer waits for.
+//! tables before it, except for the ticket that a stored answer waits for, and the group of an item.
 //!
 //! A snapshot is due when the entries since the last one have more bytes than a limit. So it is due
 //! at the same log slot on every server (rule 37). [`Machine::open_snapshot`] starts the snapshot
@@ -42,6 +43,7 @@ pub(super) mod kept;
 mod rebuild;
 mod records;
 mod restore;
+mod searches;
 mod sections;
 mod sessions;
 mod stored;

@@ -12,7 +12,7 @@
 //! | [`Metadata`] | the data on locks | |
 //! | [`Users`] | users that hold locks or wait for them | the number of their locks |
 //! | [`Rules`] | limits and their overrides | the trie of their groups |
-//! | [`Items`] | the items of work queues, and the cursors of round robins | channels, queues, and the order of ready channels |
+//! | [`Items`] | the items of work queues, the cursors of round robins, and what searches remember | channels, queues, and the order of ready channels |
 //!
 //! Each part dereferences to its main table, for reading only.
 
@@ -62,7 +62,10 @@ mod tickets;
 mod users;
 
 pub(super) use grants::Grants;
-pub(super) use items::{Channel, Cursor, Items, Turn, WorkQueue};
+pub(super) use items::{
+    Channel, ChannelGroup, Cursor, Items, KindBits, KindId, Marks, Reopening, Room, Scope, Turn,
+    Verdicts, Walk, WorkQueue, WorkerKind, WorkerKinds,
+};
 pub(super) use locks::Locks;
 pub(super) use metadata::Metadata;
 pub(super) use queues::Queues;

@@ -148,6 +148,7 @@ impl Machine {
     /// Removes an entry from its queue, and marks the lock for [`Self::wake`].
     fn step_out(&mut self, at: Ref<QueueEntry>, offered: bool) {
         let lock_at = self.queues.step_out(at, offered, &mut self.locks);
+        self.reopen_groups_at(lock_at);
         self.woken.push_back(lock_at);
     }
 

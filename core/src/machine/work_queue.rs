@@ -3,13 +3,15 @@
 //! A channel is a lock with a list of items. The grant that holds the lock has the channel's first
 //! item, so leases, fences and tokens of items are those of locks. An item leaves its channel only
 //! when its holder reports it as done, and comes back if the grant ends in any other way.
-//! `workers.rs` chooses the channel for a worker.
+//! `search.rs` chooses the channel for a worker.
 
 use super::answer::{Answer, Event, Refusal, Table as Limited};
 use super::command::Operation;
 use super::history::What;
 use super::key::{Key, KeyKind};
+use super::level::Level;
 use super::state::Grant;
+use super::store::Marks;
 use super::table::Ref;
 use super::{Machine, Origin};
 use crate::config::Access;
@@ -20,14 +22,20 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use core::time::Duration;
 
+mod allowance;
 mod item;
+mod plain_walk;
+mod precedence;
+mod search;
 mod take;
 mod view;
 mod workers;
 
+pub(super) use allowance::Searches;
 pub(crate) use item::Item;
 pub use item::ItemState;
 pub(super) use item::{check_push, check_queue};
+pub(super) use search::{Search, Unfinished};
 pub use take::ChannelOrder;
 pub(super) use take::Take;
 pub use view::{ItemView, QueueView};
@@ -95,6 +103,8 @@ impl Machine {
             data: Bytes::copy_from_slice(push.data),
             since: self.stamp,
             turn: origin.packed(),
+            resumed: 0,
+            marks: Marks::default(),
             state,
             until,
             priority: push.priority,
@@ -137,7 +147,7 @@ impl Machine {
         let (new, last) = self.plan_push((origin, zone), push)?;
         let (at, replaced) = match last {
             Some(at) if self.items.at(at).state != ItemState::Taken => {
-                self.items.change(at, |old| old.update(new));
+                self.items.change(at, |old| old.update(new, self.level));
                 (at, true)
             }
             Some(taken) => {
@@ -239,7 +249,7 @@ impl Machine {
         }
         let (zone, channel) = (item.zone, item.channel.clone());
         let turn = Origin::after(self.applied).packed();
-        self.items.change(at, |item| item.resume(turn));
+        self.items.change(at, |item| item.resume(turn, self.level));
         self.mark_workers_of(zone, channel.as_bytes());
     }
 
@@ -272,7 +282,7 @@ impl Machine {
     ) -> Result<Answer, Refusal> {
         let at = self.idle_item(zone, queue, item)?;
         self.items.change(at, |item| {
-            item.resume(origin.packed());
+            item.resume(origin.packed(), self.level);
             item.attempts = 0;
         });
         self.serve_workers_of(zone, &self.items.at(at).channel.clone(), events);
@@ -297,9 +307,9 @@ impl Machine {
 impl Item {
     /// Takes the data and the settings of a later push. The item keeps its number and its position,
     /// and is never postponed: otherwise frequent updates would keep it waiting for ever.
-    fn update(&mut self, new: Self) {
+    fn update(&mut self, new: Self, level: Level) {
         if new.state == ItemState::Waiting {
-            self.resume(new.turn);
+            self.resume(new.turn, level);
         }
         *self = Self {
             id: self.id,
@@ -308,6 +318,8 @@ impl Item {
             turn: self.turn,
             state: self.state,
             until: self.until.min(new.until),
+            resumed: self.resumed,
+            marks: self.marks.clone(),
             ..new
         };
     }

@@ -51,7 +51,7 @@ enum Pace {
     /// An entry has one command, or moves the time up to the next end. Every answer, every item and the
     /// order of channels are checked.
     Calm,
-    /// An entry has several commands, and room for only two ends or grants. It is not promised which
+    /// An entry has several commands, and room for only two ends or grants and one step of a search. It is not promised which
     /// entry ends a delay, so items are only accounted for.
     Hurried,
     /// The same with conversions, transfers, permits and static locks of sessions, which the model does
@@ -75,6 +75,7 @@ impl Pace {
                 expiry_batch: 2,
                 overdue_batch: 2,
                 deadlock_visits: 1,
+                search_steps: 2,
                 ..limits
             },
         }
@@ -234,6 +235,7 @@ const CASES: &[&str] = &[
     "a channel is stopped by a taint",
     "a claim waits for another lock than at first",
     "a delay ends",
+    "a pause between attempts ends",
     "a failed item is removed",
     "a maximum is below its use",
     "a release puts an item back",

@@ -53,6 +53,8 @@ pub struct TinyLimits {
     pub watches: Option<usize>,
     /// The items of one work queue.
     pub queue_items: Option<usize>,
+    /// The steps of the searches for channels in one entry.
+    pub search_steps: Option<usize>,
 }
 
 impl TinyLimits {
@@ -99,6 +101,7 @@ impl TinyLimits {
             history: some(1, 256),
             watches: some(1, 8),
             queue_items: None,
+            search_steps: some(2, 16),
         }
     }
 }
@@ -142,6 +145,7 @@ impl HostKnobs {
             deadlock_visits: tiny.deadlock_visits.unwrap_or(machine.deadlock_visits),
             history: tiny.history.unwrap_or(machine.history),
             queue_items: tiny.queue_items.unwrap_or(machine.queue_items),
+            search_steps: tiny.search_steps.unwrap_or(machine.search_steps),
             ..machine
         };
         let bounds = limits.bounds;

@@ -6,14 +6,15 @@ use crate::machine::holder_counts::PackedMode;
 use crate::machine::indirect::Resolved;
 use crate::machine::key::{KeyKind, is_counter};
 use crate::machine::state::Ticket;
-use crate::machine::work_queue::{ItemState, Take};
+use crate::machine::work_queue::{Item, ItemState, Search, Take};
 use crate::machine::{Machine, Origin};
 use alloc::vec::Vec;
 
 impl Machine {
     pub(super) fn audit_items(&self) -> Checked {
         for (at, item) in self.items.iter() {
-            let is_past = item.id.get().max(item.turn) < Origin::after(self.applied).packed();
+            let is_past = item.id.get().max(item.turn).max(item.resumed)
+                < Origin::after(self.applied).packed();
             must(is_past && item.turn > 0, "an item came by an applied slot")?;
             let channel = item.channel.as_bytes();
             let is_first = self.items.first_of(item.zone, channel) == Some(at);
@@ -85,14 +86,38 @@ impl Machine {
         )
     }
 
+    /// Checks that searches skip the channel of an item only for a reason.
+    fn audit_marks(&self, item: &Item) -> Checked {
+        let (zone, channel) = (item.zone, item.channel.as_bytes());
+        let kinds = self.items.kinds_in(zone).iter();
+        for kind in kinds.filter(|kind| kind.workers.queue() == item.channel.queue()) {
+            let verdict = item.marks.verdicts.of(kind.id);
+            let is_right = verdict.is_none_or(|it| it == self.accepts(zone, &kind.take, channel));
+            must(is_right, "a channel knows the workers that accept it")?;
+        }
+        let group = item.marks.group.filter(|_| !self.items.has_reopening(zone));
+        let Some(group) = group.map(|at| self.items.group(at)) else {
+            return Ok(());
+        };
+        let counters = self.counters(zone, channel, 1).ok();
+        let is_own = group.blocker == item.channel
+            || counters.is_none_or(|all| all.iter().any(|it| it.key == group.blocker));
+        must(is_own, "a channel waits at one of its locks")?;
+        let is_open = group.room >= self.room_at(zone, &group.blocker);
+        must(is_open, "a group is open if its lock has room")
+    }
+
     /// Checks that no claim for limits and no worker waits for what it could have.
     pub(super) fn audit_indirect_waits(&self) -> Checked {
+        for (_, item) in self.items.iter() {
+            self.audit_marks(item)?;
+        }
         for (_, queue) in self.queues.iter().filter(|(_, queue)| !queue.in_work) {
             let front = self.queues.front(queue).map(|at| self.ticket_at(at));
             let front = front.filter(|it| self.is_ticket_alive(it) && !it.is_passed_over());
             if let Some(claim) = front.and_then(|ticket| Some((ticket, ticket.asked()?))) {
                 let is_free = matches!(
-                    self.resolve_ticket(claim, &mut 0),
+                    self.resolve_ticket(claim, &mut Search::unlimited()),
                     Ok(Resolved::Free { .. })
                 );
                 must(!is_free, "a waiting indirect claim is blocked")?;

@@ -107,9 +107,9 @@ impl Key {
 
     /// The narrowest pattern with which a user can take this lock, and keep what it gets.
     pub(crate) fn narrowest_pattern(&self) -> Locks {
-        // A worker gets the lock of a channel, whose pairs it cannot know.
-        let is_worker = self.kind() == KeyKind::Workers;
-        if !is_worker && self.0.len() <= LOCK_PATTERN_BYTES_MAX {
+        // A worker gets the lock of a channel, whose pairs it cannot know, and the next push is for another one.
+        let is_of_queue = matches!(self.kind(), KeyKind::Workers | KeyKind::Channel);
+        if !is_of_queue && self.0.len() <= LOCK_PATTERN_BYTES_MAX {
             return Locks::One(self.as_bytes().into());
         }
         if let Some(mut path) = self.path() {
@@ -127,7 +127,7 @@ impl Key {
         for pair in RawPair::all(&self.0) {
             if is_needed(&pair) {
                 pair.write(&mut pairs);
-            } else if !is_worker && pair.size() <= room {
+            } else if !is_of_queue && pair.size() <= room {
                 room -= pair.size();
                 pair.write(&mut pairs);
             }

@@ -14,7 +14,8 @@ use crate::time::ClusterTime;
 use alloc::collections::VecDeque;
 
 /// The version of the content, its first two bytes. Any change of the format gets a new version,
-/// and what a release wrote can still be read. Version 13 has the numbers of renewals.
+/// and what a release wrote can still be read. Version 13 has the numbers of renewals, and what
+/// the searches for channels remember.
 pub(super) const VERSION: u16 = 13;
 /// The version with the tables of limits and items. A cluster at the second level writes it.
 const VERSION_WITH_ITEMS: u16 = 12;

@@ -4,6 +4,7 @@
 use super::form::{ReadResult, Reader, Writer};
 use super::kept::take_text;
 use super::records::{SnapshotRecord, put_parts, take_key, take_parts, take_priority};
+use super::searches::{put_extension, take_extension};
 use super::stored::{Expected, Restorable, has_zone, there};
 use crate::ids::{ItemId, ZoneId};
 use crate::limits::{ITEM_BYTES_MAX, LIMIT_NAME_BYTES_MAX, SELECTORS_MAX};
@@ -55,6 +56,7 @@ impl SnapshotRecord for Item {
         to.u32(self.zone.get());
         to.stamp(self.since);
         to.u64(self.turn);
+        put_extension(to, self);
         to.u8(self.state.number());
         to.stamp(self.until);
         to.u8(self.priority);
@@ -68,11 +70,16 @@ impl SnapshotRecord for Item {
 
     fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         let expected = "the state of an item, 1 to 5";
+        let (id, zone) = (ItemId::new(from.u64()?), ZoneId::new(from.u32()?));
+        let (since, turn) = (from.stamp()?, from.u64()?);
+        let (resumed, marks) = take_extension(from)?;
         Ok(Self {
-            id: ItemId::new(from.u64()?),
-            zone: ZoneId::new(from.u32()?),
-            since: from.stamp()?,
-            turn: from.u64()?,
+            id,
+            zone,
+            since,
+            turn,
+            resumed,
+            marks,
             state: from.one_of(&ItemState::ALL, ItemState::number, expected)?,
             until: from.stamp()?,
             priority: take_priority(from)?,

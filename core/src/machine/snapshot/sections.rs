@@ -7,7 +7,7 @@ use crate::machine::limit::Limit;
 use crate::machine::state::{
     Grant, Hold, Lock, LockMetadata, QueueEntry, Request, Session, Ticket, User, WaitQueue,
 };
-use crate::machine::store::Cursor;
+use crate::machine::store::{ChannelGroup, Cursor, Reopening, WorkerKinds};
 use crate::machine::table::Ref;
 use crate::machine::work_queue::Item;
 use crate::machine::{Machine, u64_of};
@@ -29,6 +29,9 @@ pub(super) const TABLES: &[TableSection] = &[
     TableSection::of::<Limit>(12),
     TableSection::of::<Item>(12),
     TableSection::of::<Cursor>(12),
+    TableSection::of::<ChannelGroup>(13),
+    TableSection::of::<Reopening>(13),
+    TableSection::of::<WorkerKinds>(13),
 ];
 
 /// How one table is written and read.

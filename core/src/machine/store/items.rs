@@ -1,7 +1,8 @@
 //! The items of work queues, in their channels.
 //!
-//! Snapshots contain only items and cursors. Channels and queues exist while they have items, and
-//! are derived from those. Their slots differ between servers, so no order depends on a slot.
+//! Snapshots contain items, cursors, and what searches remember. Channels and queues exist while they
+//! have items, and are derived from those. Their slots differ between servers, so no order depends on
+//! them.
 
 use super::per_zone::PerZone;
 use crate::hash::hash64;
@@ -11,17 +12,33 @@ use crate::machine::audit::{Checked, must};
 use crate::machine::index::Hasher;
 use crate::machine::key::Key;
 use crate::machine::named::NamedTable;
-use crate::machine::table::Ref;
+use crate::machine::table::{Ref, Table};
 use crate::machine::work_queue::{ChannelOrder, Item, ItemState};
 use crate::time::ClusterTime;
 use alloc::boxed::Box;
-use alloc::collections::btree_map::{BTreeMap, Range};
+use alloc::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::ops::Bound;
+use groups::GroupEntry;
+use ready::{NextItem, Ready};
 
-/// The position of a ready channel in one order: a number, and its next item.
-type Rank = (u64, ItemId);
+mod groups;
+mod ranked;
+mod ready;
+mod verdicts;
+
+pub(in crate::machine) use groups::{ChannelGroup, Reopening, Room, Scope};
+pub(in crate::machine) use ready::Walk;
+pub(in crate::machine) use verdicts::{KindBits, KindId, Verdicts, WorkerKind, WorkerKinds};
+
+/// What searches know of a ready channel. Only its next item has marks.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(in crate::machine) struct Marks {
+    /// The group in which the channel waits at a lock.
+    pub(in crate::machine) group: Option<Ref<ChannelGroup>>,
+    pub(in crate::machine) verdicts: Verdicts,
+}
 
 /// A channel with items that have not failed.
 #[derive(Clone, Debug)]
@@ -43,17 +60,14 @@ pub(in crate::machine) struct WorkQueue {
     all: BTreeMap<ItemId, Ref<Item>>,
     /// The items that have not failed, with the time of their push.
     open: BTreeMap<ItemId, ClusterTime>,
-    ready: Ready,
-}
-
-/// The next items of the ready channels of a queue, in each order.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
-struct Ready {
-    by_age: BTreeMap<Rank, Ref<Item>>,
-    /// Only the items with a priority.
-    by_priority: BTreeMap<(Reverse<u8>, Rank), Ref<Item>>,
-    /// By the hash of the channel.
-    by_hash: BTreeMap<Rank, Ref<Item>>,
+    /// The number of ready channels.
+    ready: usize,
+    /// The ready channels that are in no group.
+    ungrouped: Ready,
+    /// The groups by the key of their lock.
+    groups: BTreeMap<Key, Ref<ChannelGroup>>,
+    /// The slots of the groups.
+    groups_by_room: BTreeSet<(Room, u32)>,
 }
 
 /// What a queue contains.
@@ -91,47 +105,20 @@ pub(in crate::machine) struct Items {
     channels: NamedTable<Channel>,
     queues: NamedTable<WorkQueue>,
     bytes: PerZone,
+    groups: Table<ChannelGroup>,
+    /// The channels of each group, by its slot.
+    parked: BTreeMap<u32, Ready>,
+    group_index: BTreeSet<GroupEntry>,
+    reopenings: Table<Reopening>,
+    pending: BTreeMap<Reopening, Ref<Reopening>>,
+    kinds: Table<WorkerKinds>,
+    kinds_by_zone: BTreeMap<ZoneId, Ref<WorkerKinds>>,
 }
 
-tables!(Items in items: NamedTable<Item> { Item in table, Cursor in cursors; channels, queues });
-
-/// The first item of a ready channel, with all that decides the channel's ranks.
-#[derive(Clone, Copy, Eq, PartialEq)]
-struct NextItem {
-    at: Ref<Item>,
-    id: ItemId,
-    turn: u64,
-    priority: u8,
-}
-
-impl Ready {
-    /// Moves the channel with this hash, after its next item has changed.
-    fn replace(&mut self, hash: u64, before: Option<NextItem>, after: Option<NextItem>) {
-        if let Some(NextItem {
-            id, turn, priority, ..
-        }) = before
-        {
-            self.by_age.remove(&(turn, id));
-            self.by_hash.remove(&(hash, id));
-            if priority > 0 {
-                self.by_priority.remove(&(Reverse(priority), (turn, id)));
-            }
-        }
-        if let Some(NextItem {
-            at,
-            id,
-            turn,
-            priority,
-        }) = after
-        {
-            self.by_age.insert((turn, id), at);
-            self.by_hash.insert((hash, id), at);
-            if priority > 0 {
-                self.by_priority.insert((Reverse(priority), (turn, id)), at);
-            }
-        }
-    }
-}
+tables!(Items in items: NamedTable<Item> {
+    Item in table, Cursor in cursors, ChannelGroup in groups, Reopening in reopenings,
+    WorkerKinds in kinds; channels, queues
+});
 
 impl ItemCounts {
     fn count(&mut self, item: &Item, change: fn(usize, usize) -> usize) {
@@ -148,8 +135,8 @@ impl WorkQueue {
     }
 
     /// The number of channels whose next item waits for a worker.
-    pub(crate) fn ready(&self) -> usize {
-        self.ready.by_age.len()
+    pub(crate) const fn ready(&self) -> usize {
+        self.ready
     }
 
     /// When the oldest item that has not failed was pushed.
@@ -165,7 +152,7 @@ impl Items {
             cursors: NamedTable::new(hasher),
             channels: NamedTable::new(hasher),
             queues: NamedTable::new(hasher),
-            bytes: PerZone::default(),
+            ..Self::default()
         }
     }
 
@@ -213,28 +200,31 @@ impl Items {
         channel.items.values().next_back().copied()
     }
 
-    /// The next items of the ready channels of a queue, in an order. The random order and the round
-    /// robin begin at the hash `first`.
-    pub(crate) fn ready(
-        &self,
-        queue: &WorkQueue,
-        order: ChannelOrder,
-        first: u64,
-    ) -> impl Iterator<Item = &Item> {
-        let (ready, from) = (&queue.ready, (first, ItemId::default()));
-        let (first, then) = match order {
-            ChannelOrder::Oldest | ChannelOrder::Priority => {
-                (ready.by_age.range(..), Range::default())
+    /// The next items of the ready channels of a queue that are in none of its groups, or in one of these.
+    pub(crate) fn ready<'a>(
+        &'a self,
+        queue: &'a WorkQueue,
+        groups: &[Ref<ChannelGroup>],
+        walk: Walk,
+    ) -> impl Iterator<Item = Ref<Item>> + use<'a> {
+        let parked = groups.iter().filter_map(|at| self.parked.get(&at.raw()));
+        let sets = [&queue.ungrouped].into_iter().chain(parked);
+        let mut walks: Vec<_> = sets.map(|set| set.walk(walk)).collect();
+        let (mut heads, mut to_advance) = (BinaryHeap::new(), 0..walks.len());
+        let merged = core::iter::from_fn(move || {
+            for index in to_advance.by_ref() {
+                let head = walks.get_mut(index).and_then(Iterator::next);
+                heads.extend(head.map(|(position, at)| Reverse((position, index, at.raw()))));
             }
-            ChannelOrder::Random | ChannelOrder::RoundRobin => {
-                (ready.by_hash.range(from..), ready.by_hash.range(..from))
-            }
-        };
-        let has_classes = order == ChannelOrder::Priority;
-        let urgent = has_classes.then(|| ready.by_priority.values());
-        let urgent = urgent.unwrap_or_default().map(|at| self.table.at(*at));
-        let others = first.chain(then).map(|(_, at)| self.table.at(*at));
-        urgent.chain(others.filter(move |item| !has_classes || item.priority == 0))
+            let Reverse(((is_second, _), index, slot)) = heads.pop()?;
+            to_advance = index..index + 1;
+            Some((is_second, Ref::from_raw(slot)?))
+        });
+        let has_classes = walk.order == ChannelOrder::Priority;
+        merged.filter_map(move |(is_second, at)| {
+            let is_repeated = is_second && has_classes && self.table.at(at).priority > 0;
+            (!is_repeated).then_some(at)
+        })
     }
 
     /// The hash at which the round robin of the workers with this key continues.
@@ -272,15 +262,28 @@ impl Items {
         let channel = known.unwrap_or_else(add);
         item.channel = self.channels.at(channel).key.clone();
         let at = self.table.insert(item);
-        self.add_to(channel, at);
+        self.edit(channel, |items| items.add_to(channel, at));
         at
     }
 
-    /// Adds an item of the table to all that is derived.
+    /// Adds an item of the table to its channel and its queue.
     fn add_to(&mut self, channel: Ref<Channel>, at: Ref<Item>) {
         let queue = self.queues.at_mut(self.channels.at(channel).queue);
         queue.all.insert(self.table.at(at).id, at);
-        self.edit(channel, |items| items.enlist(channel, at, false));
+        self.enlist(channel, at, false);
+    }
+
+    /// Changes the marks of the next item of a ready channel.
+    pub(crate) fn mark(&mut self, at: Ref<Item>, change: impl FnOnce(&mut Marks)) {
+        let channel = self.channel_for(at);
+        self.edit(channel, |items| change(&mut items.table.at_mut(at).marks));
+    }
+
+    /// Forgets which workers accept a channel, because its taints change.
+    pub(crate) fn forget_verdicts(&mut self, zone: ZoneId, channel: &[u8]) {
+        if let Some(first) = self.first_of(zone, channel) {
+            self.mark(first, |marks| marks.verdicts = Verdicts::default());
+        }
     }
 
     /// Changes an item, except for its number, its channel and the time of its push.
@@ -294,7 +297,7 @@ impl Items {
     }
 
     pub(crate) fn remove(&mut self, at: Ref<Item>) {
-        let channel = self.channel_for(at);
+        let (zone, channel) = (self.table.at(at).zone, self.channel_for(at));
         self.edit(channel, |items| {
             items.delist(channel, at);
             let queue = items.queues.at_mut(items.channels.at(channel).queue);
@@ -302,6 +305,7 @@ impl Items {
             queue.all.remove(&id);
             queue.open.remove(&id);
         });
+        self.tidy_up_kinds(zone);
     }
 
     /// The channel of an item. It is added if there is none, as for a failed item.
@@ -339,22 +343,50 @@ impl Items {
         edit(self);
         let after = self.next_item(at);
         if before != after {
-            let channel = self.channels.at(at);
-            let ready = &mut self.queues.at_mut(channel.queue).ready;
-            ready.replace(hash64(channel.key.as_bytes()), before, after);
+            self.relist(at, before.as_ref(), after.as_ref());
         }
         self.tidy_up(at);
+    }
+
+    /// Moves a channel among the ready ones, after its next item has changed.
+    fn relist(&mut self, at: Ref<Channel>, before: Option<&NextItem>, after: Option<&NextItem>) {
+        let channel = self.channels.at(at);
+        let (hash, queue) = (
+            hash64(channel.key.as_bytes()),
+            self.queues.at_mut(channel.queue),
+        );
+        if let Some(before) = before {
+            queue.ready -= 1;
+            set_of(queue, &mut self.parked, before).remove(hash, before);
+        }
+        if let Some(after) = after {
+            let id = after.id.get().to_le_bytes();
+            let weight = self.table.hasher().hash(channel.zone, &id);
+            queue.ready += 1;
+            set_of(queue, &mut self.parked, after).insert(hash, after, weight);
+        }
+        let Some(before) = before.filter(|it| it.marks != Marks::default()) else {
+            return;
+        };
+        let is_next = after.is_some_and(|after| after.at == before.at);
+        if !is_next && self.table.peek(before.at).is_some() {
+            self.table.at_mut(before.at).marks = Marks::default();
+        }
+        if let Some(group) = before.marks.group {
+            self.tidy_up_group(group);
+        }
     }
 
     /// `None` if the channel is not ready.
     fn next_item(&self, channel: Ref<Channel>) -> Option<NextItem> {
         let (_, &at) = self.channels.at(channel).items.first_key_value()?;
         let item = self.table.at(at);
-        (item.state == ItemState::Waiting).then_some(NextItem {
+        (item.state == ItemState::Waiting).then(|| NextItem {
             at,
             id: item.id,
-            turn: item.turn,
+            turn: item.turn.max(item.resumed),
             priority: item.priority,
+            marks: item.marks.clone(),
         })
     }
 
@@ -411,10 +443,34 @@ impl Items {
         for at in all {
             let channel = self.channel_for(at);
             self.add_to(channel, at);
+            self.tidy_up(channel);
         }
+        for (at, item) in self.table.iter() {
+            must(
+                self.may_have_marks(at, item),
+                "a ready channel has the marks",
+            )?;
+        }
+        let all: Vec<Ref<Channel>> = self.channels.iter().map(|(at, _)| at).collect();
+        for at in all {
+            self.relist(at, None, self.next_item(at).as_ref());
+        }
+        self.rebuild_groups()?;
+        self.rebuild_kinds()?;
         let mut cursors = self.cursors.iter();
         let have_queues = cursors.all(|(_, it)| self.queue(it.zone, &it.queue).is_some());
         must(have_queues, "a queue without items has no cursor")
+    }
+
+    /// Whether an item has no marks, or is the next one of a ready channel in a group of its queue.
+    fn may_have_marks(&self, at: Ref<Item>, item: &Item) -> bool {
+        let is_own =
+            |group: &ChannelGroup| group.zone == item.zone && *group.queue == *item.channel.queue();
+        let group = item.marks.group;
+        item.marks == Marks::default()
+            || item.state == ItemState::Waiting
+                && self.first_of(item.zone, item.channel.as_bytes()) == Some(at)
+                && group.is_none_or(|group| self.groups.peek(group).is_some_and(is_own))
     }
 
     /// Checks all that is derived, by building it again.
@@ -424,16 +480,12 @@ impl Items {
         must(is_sound, "an item is found, and its state ends in time")?;
         let sizes = self.table.iter().map(|(_, item)| (item.zone, item.size()));
         must(self.bytes.counts(sizes), "zones count the bytes of items")?;
-        if self.table.len() + self.channels.len() + self.queues.len() + self.cursors.len() == 0 {
-            return Ok(());
-        }
         let mut again = Self::default();
-        for (at, item) in self.table.iter() {
-            again.table.place(at, item.clone());
-        }
-        for (at, cursor) in self.cursors.iter() {
-            again.cursors.place(at, cursor.clone());
-        }
+        copy(&self.table, &mut again.table);
+        copy(&self.cursors, &mut again.cursors);
+        copy(&self.groups, &mut again.groups);
+        copy(&self.reopenings, &mut again.reopenings);
+        copy(&self.kinds, &mut again.kinds);
         again.rebuild()?;
         let is_same = self.channels.iter().all(|(_, own)| {
             let other = again.channels.get(own.zone, own.key.as_bytes());
@@ -441,14 +493,40 @@ impl Items {
         });
         let are_all = self.channels.len() == again.channels.len();
         must(is_same && are_all, "a channel has its items in order")?;
+        let is_same = self.parked.iter().all(|(slot, own)| {
+            let other = again.parked.get(slot);
+            other.is_some_and(|other| own.agrees_with(other))
+        });
+        let are_indexed = self.parked.len() == again.parked.len()
+            && (&self.group_index, &self.pending) == (&again.group_index, &again.pending)
+            && self.kinds_by_zone == again.kinds_by_zone;
+        must(is_same && are_indexed, "a group knows its channels")?;
         let is_same = self.queues().all(|own| {
             let other = again.queue(own.zone, &own.name);
             other.is_some_and(|it| {
-                (it.counts, &it.open, &it.ready) == (own.counts, &own.open, &own.ready)
-                    && it.all == own.all
+                (it.counts, &it.open, it.ready) == (own.counts, &own.open, own.ready)
+                    && (&it.all, &it.groups) == (&own.all, &own.groups)
+                    && it.groups_by_room == own.groups_by_room
+                    && own.ungrouped.agrees_with(&it.ungrouped)
             })
         });
         let are_all = self.queues.len() == again.queues.len() && self.queues.is_sound(|_| false);
         must(is_same && are_all, "a queue knows its ready channels")
     }
+}
+
+/// The set of ready channels that lists the channel of this item.
+fn set_of<'a>(
+    queue: &'a mut WorkQueue,
+    parked: &'a mut BTreeMap<u32, Ready>,
+    next: &NextItem,
+) -> &'a mut Ready {
+    match next.marks.group {
+        Some(group) => parked.entry(group.raw()).or_default(),
+        None => &mut queue.ungrouped,
+    }
+}
+
+fn copy<T: Clone>(from: &Table<T>, to: &mut Table<T>) {
+    from.iter().for_each(|(at, it)| to.place(at, it.clone()));
 }

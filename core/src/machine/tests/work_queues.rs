@@ -12,6 +12,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 
 mod searches;
+mod skipping;
 mod workers;
 
 fn channel(name: &str) -> Key {
@@ -395,11 +396,14 @@ fn a_full_queue_refuses_a_push_and_still_takes_a_replacement() {
 }
 
 #[test]
-fn an_entry_makes_a_bounded_number_of_searches() {
-    let mut world = World::with_limits(Limits {
-        deadlock_visits: 1,
-        ..Limits::default()
-    });
+fn an_entry_of_the_second_level_makes_a_bounded_number_of_searches() {
+    let mut world = World::at(
+        Level::IN_TIME,
+        Limits {
+            deadlock_visits: 1,
+            ..Limits::default()
+        },
+    );
     for number in 0..64 {
         world.push(&number.to_string(), "", How::default());
     }

@@ -12,6 +12,8 @@ use crate::limits::{
     FAILED_KEPT, ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX, PRIORITY_MAX, RETRY_FIRST, RETRY_MAX,
 };
 use crate::machine::key::Key;
+use crate::machine::level::Level;
+use crate::machine::store::Marks;
 use crate::time::ClusterTime;
 use bytes::Bytes;
 
@@ -82,6 +84,10 @@ pub(crate) struct Item {
     pub(in crate::machine) since: ClusterTime,
     /// The position in the log at which it joined the end of its channel.
     pub(in crate::machine) turn: u64,
+    /// The position in the log at which its last pause between attempts ended, or zero. It keeps its place
+    /// in its channel, but the channel goes behind those that were ready before.
+    pub(in crate::machine) resumed: u64,
+    pub(in crate::machine) marks: Marks,
     pub(crate) state: ItemState,
     /// When the state ends, if it is timed. Otherwise zero.
     pub(in crate::machine) until: ClusterTime,
@@ -143,9 +149,11 @@ impl Item {
     }
 
     /// Ends a delay, a pause between attempts or a failure. `turn` is the present position in the log.
-    pub(super) fn resume(&mut self, turn: u64) {
+    pub(super) fn resume(&mut self, turn: u64, level: Level) {
         if matches!(self.state, ItemState::Delayed | ItemState::Failed) {
             self.turn = turn;
+        } else if self.state == ItemState::Retrying && level >= Level::SENDER_TIME {
+            self.resumed = turn;
         }
         self.become_untimed(ItemState::Waiting);
     }

@@ -13,7 +13,7 @@ use alloc::string::ToString;
 /// The order in which a worker gets the ready channels of a queue.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum ChannelOrder {
-    /// The channel whose next item has waited longest.
+    /// The channel whose next item has waited longest, since its push or its last pause.
     #[default]
     Oldest,
     /// Each channel in turn, however many items it has.
@@ -81,8 +81,8 @@ pub(in crate::machine) struct Take {
 
 /// The pairs of a worker's key, unchecked.
 #[derive(Default)]
-pub(super) struct TakePairs<'a> {
-    pub(super) queue: &'a str,
+struct TakePairs<'a> {
+    queue: &'a str,
     order: &'a str,
     selector: Option<RawPair<'a>>,
     tolerates: Option<RawPair<'a>>,
@@ -90,7 +90,7 @@ pub(super) struct TakePairs<'a> {
 }
 
 impl<'a> TakePairs<'a> {
-    pub(super) fn of(key: &'a Key) -> Self {
+    fn of(key: &'a Key) -> Self {
         let mut own = Self::default();
         for pair in RawPair::all(key.as_bytes()) {
             match pair.name {
@@ -105,7 +105,7 @@ impl<'a> TakePairs<'a> {
     }
 
     /// `None` if a value is not valid.
-    pub(super) fn parse(&self) -> Option<Take> {
+    fn parse(&self) -> Option<Take> {
         let selector = match self.selector.map(RawPair::decode) {
             Some(Value::String(text)) => Some(Selector::parse(&text).ok()?),
             other => other.map_or(Some(None), |_| None)?,

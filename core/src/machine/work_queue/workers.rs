@@ -1,31 +1,21 @@
-//! Finds the channel for a worker, and wakes the workers that wait.
+//! Wakes the workers that wait.
 //!
-//! A search passes the ready channels that the worker does not accept, or that a limit stops. An
-//! index for each selector would cost every push, so the work of searches is bounded by the entry's
-//! budget instead.
+//! Each ready channel that a waiting worker accepts is in a group at a lock that blocks it, unless a limit
+//! stops the whole queue. So a permit concerns workers only if channels wait at its counter.
 
-use super::take::TakePairs;
-use super::{ChannelOrder, Item, ItemState, Take};
-use crate::hash::hash64_after;
+use super::{Item, ItemState, Take};
 use crate::ids::ZoneId;
 use crate::machine::Machine;
 use crate::machine::answer::Event;
 use crate::machine::audit::{Checked, must};
-use crate::machine::command::Mode;
-use crate::machine::indirect::Resolved;
-use crate::machine::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, is_counter, text_in};
+use crate::machine::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, text_in};
 use crate::machine::parts::Part;
 use crate::machine::queue_key::QueueKey;
-use crate::machine::state::{Lock, Ticket};
-use crate::machine::store::Turn;
+use crate::machine::state::Lock;
 use crate::machine::table::Ref;
 use crate::pairs::RawPair;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-
-/// The number of channels that the random order shuffles. The position at which it begins favours
-/// channels behind a large gap between hashes.
-const SHUFFLED: usize = 32;
 
 /// The locks for which workers wait, by zone and key. Those of one queue are neighbours.
 #[derive(Debug, Default, Eq, PartialEq)]
@@ -39,6 +29,11 @@ impl Workers {
     /// The number of different requests with which the workers of a zone wait.
     pub(in crate::machine) fn count_in(&self, zone: ZoneId) -> usize {
         self.0.get(&zone).map_or(0, BTreeMap::len)
+    }
+
+    /// Whether workers wait for this lock.
+    pub(super) fn has(&self, zone: ZoneId, key: &Key) -> bool {
+        self.0.get(&zone).is_some_and(|all| all.contains_key(key))
     }
 
     /// Notes that a lock has a record, if it is one for workers.
@@ -75,65 +70,10 @@ impl Workers {
 
 impl Machine {
     /// Whether a worker's selector matches a channel, and the worker tolerates its taints.
-    fn accepts(&self, zone: ZoneId, take: &Take, channel: &[u8]) -> bool {
+    pub(in crate::machine) fn accepts(&self, zone: ZoneId, take: &Take, channel: &[u8]) -> bool {
         let taints = || self.metadata.get(zone, channel).map(|data| &data.taints);
         take.selector.as_ref().is_none_or(|it| it.matches(channel))
             && taints().is_none_or(|taints| take.tolerates.tolerate(taints))
-    }
-
-    /// The channel that a worker gets, with the counters of its limits. `passed` counts the work.
-    pub(in crate::machine) fn next_channel(
-        &self,
-        (zone, workers): (ZoneId, &Key),
-        queue_key: QueueKey,
-        passed: &mut usize,
-    ) -> Option<Resolved> {
-        let pairs = TakePairs::of(workers);
-        let queue = self.items.queue(zone, pairs.queue);
-        let (queue, take) = (queue.filter(|it| it.ready() > 0)?, pairs.parse()?);
-        let fence = self.zones.get(&zone).map_or(0, |zone| zone.fence.get());
-        let random = hash64_after(fence, &self.stamp.as_nanos().to_le_bytes());
-        let takes_turns = take.order == ChannelOrder::RoundRobin;
-        let next = takes_turns.then(|| self.items.next_turn(zone, workers));
-        let ready = self.items.ready(queue, take.order, next.unwrap_or(random));
-        let ready = ready.inspect(|_| *passed += 1).map(|item| &item.channel);
-        let mut ready = ready.filter(|channel| self.accepts(zone, &take, channel.as_bytes()));
-        let mut first: Vec<&Key> = Vec::new();
-        if take.order == ChannelOrder::Random {
-            first.extend(ready.by_ref().take(SHUFFLED));
-            first.sort_by_cached_key(|channel| hash64_after(random, channel.as_bytes()));
-        }
-        for channel in first.into_iter().chain(ready) {
-            let Ok(mut parts) = self.counters(zone, channel.as_bytes(), 1) else {
-                continue;
-            };
-            let (key, mode) = (channel.clone(), Mode::Exclusive);
-            parts.push(Part { key, mode });
-            let mut stopping = parts.iter();
-            match stopping.find(|part| !self.is_free_for(zone, queue_key, part)) {
-                None => {
-                    let turn = takes_turns.then(|| Turn {
-                        workers: workers.clone(),
-                        channel: channel.clone(),
-                    });
-                    return Some(Resolved::free(parts, turn));
-                }
-                Some(counter) if self.stops_whole_queue(zone, &counter.key) => return None,
-                Some(_) => {}
-            }
-        }
-        None
-    }
-
-    /// Whether all channels of a queue count in this counter.
-    fn stops_whole_queue(&self, zone: ZoneId, counter: &Key) -> bool {
-        let limit = self
-            .rules
-            .get(zone, text_in(counter.as_bytes(), LIMIT_NAME));
-        limit.is_some_and(|limit| {
-            let mut names = limit.group.raw().map(|pair| pair.name);
-            names.all(|name| name == QUEUE_NAME.as_bytes()) && !self.rules.has_overrides(limit)
-        })
     }
 
     /// Serves the workers that accept a channel, after its items or its taints have changed.
@@ -156,37 +96,51 @@ impl Machine {
         self.woken.extend(marked);
     }
 
-    fn workers_for_channel(&self, zone: ZoneId, channel: &[u8]) -> Vec<Ref<Lock>> {
-        let first = self.items.first_of(zone, channel);
+    /// The workers to wake for a channel. If they wait and a limit stops it, it waits at that limit.
+    fn workers_for_channel(&mut self, zone: ZoneId, channel: &[u8]) -> Vec<Ref<Lock>> {
+        let queue = text_in(channel, QUEUE_NAME);
+        let has_workers = self.workers.of_queue(zone, queue).next().is_some();
         let is_waiting = |item: &Item| item.state == ItemState::Waiting;
+        let first = self.items.first_of(zone, channel);
+        let Some(next) = first.filter(|at| has_workers && is_waiting(self.items.at(*at))) else {
+            return Vec::new();
+        };
         let is_taken = |lock| self.queues.is_taken(lock);
-        if !first.is_some_and(|at| is_waiting(self.items.at(at)))
-            || self.locks.get(zone, channel).is_some_and(is_taken)
-            || !self.has_permits_for(zone, channel)
-        {
+        if self.locks.get(zone, channel).is_some_and(is_taken) {
             return Vec::new();
         }
-        let workers = self.workers.of_queue(zone, text_in(channel, QUEUE_NAME));
+        let full = self.full_counter_of(zone, channel);
+        if self.remembers_searches() {
+            // Otherwise pushes could outrun the searches.
+            self.judge(next);
+            full.iter().for_each(|counter| self.park(next, counter));
+        }
+        if full.is_some() {
+            return Vec::new();
+        }
+        let workers = self.workers.of_queue(zone, queue);
         self.in_turn(
             zone,
             workers.filter(|(_, take)| self.accepts(zone, take, channel)),
         )
     }
 
-    /// Whether all limits of a channel have room. If not, a search for it would be in vain, and the
-    /// workers are marked when a permit comes back.
-    fn has_permits_for(&self, zone: ZoneId, channel: &[u8]) -> bool {
-        let has_room = |counter: &Part| {
+    /// A counter of a channel that has no room. With one, a search for the channel would be in vain, and
+    /// the workers are marked when a permit comes back.
+    fn full_counter_of(&self, zone: ZoneId, channel: &[u8]) -> Option<Key> {
+        let is_full = |counter: &Part| {
             let lock = self.locks.named(zone, counter.key.as_bytes());
             let taken = lock.map_or(0, |lock| self.locks.permits_taken(lock));
-            taken < counter.mode.numbers().2.into()
+            taken >= counter.mode.numbers().2.into()
         };
-        let counters = self.counters(zone, channel, 1);
-        counters.is_ok_and(|counters| counters.iter().all(has_room))
+        match self.counters_of_channel(zone, channel) {
+            Ok(counters) => counters.into_iter().find(is_full).map(|it| it.key),
+            Err(too_many) => Some(too_many),
+        }
     }
 
-    /// The turn of the first worker that waits for this lock.
-    fn first_worker(&self, lock: Ref<Lock>) -> Option<QueueKey> {
+    /// The turn of the first worker or claim that waits for this lock.
+    pub(in crate::machine) fn first_turn_at(&self, lock: Ref<Lock>) -> Option<QueueKey> {
         let front = self.queues.front(self.queues.of(self.locks.at(lock))?)?;
         Some(self.queue_key_at(front))
     }
@@ -199,15 +153,21 @@ impl Machine {
     ) -> Vec<Ref<Lock>> {
         let fronts = workers.filter_map(|(key, _)| {
             let lock = self.locks.named(zone, key.as_bytes())?;
-            Some((self.first_worker(lock)?, lock))
+            Some((self.first_turn_at(lock)?, lock))
         });
         let mut fronts: Vec<(QueueKey, Ref<Lock>)> = fronts.collect();
         fronts.sort_by_key(|(queue_key, _)| *queue_key);
         fronts.into_iter().map(|(_, lock)| lock).collect()
     }
 
-    /// The locks of the workers whose queue has ready channels that may count in one of these counters.
-    fn workers_for_counters(&self, zone: ZoneId, counters: &[&[u8]]) -> Vec<Ref<Lock>> {
+    /// The locks of the workers whose queue has ready channels that may count in one of these counters,
+    /// and of those that accept `channel`.
+    pub(super) fn workers_for(
+        &self,
+        zone: ZoneId,
+        counters: &[&[u8]],
+        channel: Option<&[u8]>,
+    ) -> Vec<Ref<Lock>> {
         let may_count = |name: &str| {
             let mut queues = counters.iter().map(|it| text_in(it, QUEUE_NAME));
             queues.any(|queue| queue.is_empty() || queue == name)
@@ -216,41 +176,25 @@ impl Machine {
             let queue = self.items.queue(zone, name);
             queue.is_some_and(|it| it.ready() > 0)
         };
-        let all = self.workers.in_zone(zone);
-        let all = all.filter(|(key, _)| may_count(key.queue()) && is_ready(key.queue()));
+        let all = self.workers.in_zone(zone).filter(|(key, take)| {
+            let name = key.queue();
+            let accepts = |it| text_in(it, QUEUE_NAME) == name && self.accepts(zone, take, it);
+            may_count(name) && is_ready(name) || channel.is_some_and(accepts)
+        });
         self.in_turn(zone, all)
     }
 
-    /// The lock of a worker that goes before a claim that is about to get these locks, because it came
-    /// earlier and can get a channel. Workers do not wait in the queues of counters, so later claims
-    /// would otherwise take each permit that comes back.
-    pub(in crate::machine) fn earlier_worker(
-        &mut self,
-        claim: Ref<Ticket>,
-        parts: &[Part],
-    ) -> Option<Ref<Lock>> {
-        let claim = self.tickets.at(claim);
-        let (zone, turn) = (claim.zone, claim.queue_key());
-        let keys = parts.iter().map(|part| part.key.as_bytes());
-        let counters: Vec<&[u8]> = keys.filter(|key| is_counter(key)).collect();
-        if counters.is_empty() {
-            return None;
-        }
-        for lock in self.workers_for_counters(zone, &counters) {
-            let front = self.first_worker(lock).filter(|front| *front < turn);
-            let front = front.filter(|_| self.budget.may_pass_channels())?;
-            let (key, mut passed) = (Key::copied(&self.locks.at(lock).key), 0);
-            let channel = self.next_channel((zone, &key), front, &mut passed);
-            self.budget.spend_channels(passed);
-            if channel.is_some() {
-                return Some(lock);
-            }
-        }
-        None
+    /// Whether a counter may have kept workers from a channel. One that stops a whole queue needs no group,
+    /// and an early worker may have emptied the group that a waiting claim closed for later ones.
+    fn may_block_workers(&self, counter: &Lock) -> bool {
+        !self.remembers_searches()
+            || self.items.has_group_at(counter.zone, &counter.key)
+            || !text_in(&counter.key, QUEUE_NAME).is_empty()
+            || counter.queue.is_some()
     }
 
     /// Whether the limit of a counter exists and has room. The counter may know an outdated maximum.
-    fn has_free_permit(&self, at: Ref<Lock>) -> bool {
+    pub(super) fn has_free_permit(&self, at: Ref<Lock>) -> bool {
         let lock = self.locks.at(at);
         let limit = self.rules.get(lock.zone, text_in(&lock.key, LIMIT_NAME));
         let taken = self.locks.permits_taken(at);
@@ -263,9 +207,12 @@ impl Machine {
         let lock = self.locks.at(at);
         let (zone, mut workers) = (lock.zone, None);
         let marked = match KeyKind::of(&lock.key) {
-            KeyKind::Channel => self.workers_for_channel(zone, &lock.key),
-            KeyKind::Counter if self.has_free_permit(at) => {
-                self.workers_for_counters(zone, &[&lock.key])
+            KeyKind::Channel => {
+                let channel = lock.key.clone();
+                self.workers_for_channel(zone, &channel)
+            }
+            KeyKind::Counter if self.has_free_permit(at) && self.may_block_workers(lock) => {
+                self.workers_for(zone, &[&lock.key], None)
             }
             KeyKind::Workers => {
                 workers = Some(Key::copied(&lock.key));

@@ -17,6 +17,8 @@ struct Item {
     /// The item as lists show it, without its times.
     shown: ItemView,
     pushed: u64,
+    /// The number of its push or of the end of its last pause, among all of these.
+    turn: u64,
     /// When its state ends, if it has an end.
     until: Option<u64>,
     retries_last: bool,
@@ -28,6 +30,7 @@ pub(super) struct Items {
     /// The most items of a queue.
     most: usize,
     now: u64,
+    turns: u64,
     /// The situations that occurred since they were last read.
     met: Vec<&'static str>,
 }
@@ -38,6 +41,7 @@ impl Items {
             all: Vec::new(),
             most,
             now: 0,
+            turns: 0,
             met: Vec::new(),
         }
     }
@@ -68,10 +72,12 @@ impl Items {
 
     /// The next items of the channels that wait for a worker, the oldest first.
     pub(super) fn ready(&self) -> Vec<ItemView> {
-        let all = self.all.iter().map(|item| &item.shown).enumerate();
-        let first = all.filter(|(at, item)| self.first(&item.channel) == Some(*at));
-        let waiting = first.filter(|(_, item)| item.state == ItemState::Waiting);
-        waiting.map(|(_, item)| item.clone()).collect()
+        let all = self.all.iter().enumerate();
+        let first = all.filter(|(at, item)| self.first(&item.shown.channel) == Some(*at));
+        let mut ready: Vec<&Item> = first.map(|(_, item)| item).collect();
+        ready.retain(|item| item.shown.state == ItemState::Waiting);
+        ready.sort_by_key(|item| item.turn);
+        ready.into_iter().map(|item| item.shown.clone()).collect()
     }
 
     /// Ends the states whose time is over, in the order of the items' numbers.
@@ -96,6 +102,13 @@ impl Items {
     fn resume(&mut self, at: usize) {
         let item = &mut self.all[at];
         let has_left = matches!(item.shown.state, ItemState::Delayed | ItemState::Failed);
+        if item.shown.state == ItemState::Retrying {
+            self.met.push("a pause between attempts ends");
+        }
+        if item.shown.state != ItemState::Waiting {
+            self.turns += 1;
+            item.turn = self.turns;
+        }
         (item.shown.state, item.until) = (ItemState::Waiting, None);
         if has_left {
             self.all[at..].rotate_left(1);
@@ -112,6 +125,7 @@ impl Items {
 
     /// `id` is the number that a new item gets.
     pub(super) fn push(&mut self, push: &Operation, id: ItemId) -> Result<Answer, Refusal> {
+        self.turns += 1;
         let (new, replace) = self.item_of(push, id);
         let last = self.last(&new.shown.channel).filter(|_| replace);
         if let Some(at) = last.filter(|at| self.all[*at].shown.state != ItemState::Taken) {
@@ -169,6 +183,7 @@ impl Items {
         let item = Item {
             shown,
             pushed: self.now,
+            turn: self.turns,
             until,
             retries_last,
             has_successor: false,

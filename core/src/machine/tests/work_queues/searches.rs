@@ -1,4 +1,4 @@
-//! The work that searches for channels cause in one entry.
+//! The work that searches for channels cause in one entry, mostly at the second level.
 
 use super::workers::job;
 use super::*;
@@ -6,10 +6,13 @@ use crate::limits::DEADLOCK_SEARCHES_MAX;
 
 /// A queue in which a search passes as many stopped channels as an entry may, and two workers.
 fn world() -> (World, [TicketId; 2]) {
-    let mut world = World::with_limits(Limits {
-        deadlock_visits: 1,
-        ..Limits::default()
-    });
+    let mut world = World::at(
+        Level::IN_TIME,
+        Limits {
+            deadlock_visits: 1,
+            ..Limits::default()
+        },
+    );
     world.limit("closed", "name", 0);
     world.limit("closed/a", r#"name="a""#, 1);
     world.limit("closed/b", r#"name="b""#, 1);
@@ -64,34 +67,42 @@ fn a_limit_that_stays_full_causes_no_search() {
 
 #[test]
 fn searches_in_each_entry_do_not_keep_a_lease_from_ending() {
-    a_lease_ends_beside_searches(2, 4, Limits::default().deadlock_visits);
+    for level in [Level::IN_TIME, Level::LATEST] {
+        a_lease_ends_beside_searches(level, 2, 4, Limits::default().deadlock_visits);
+    }
 }
 
 #[test]
 fn searches_that_are_left_to_the_next_entry_do_not_keep_a_lease_from_ending() {
-    a_lease_ends_beside_searches(4, 100, 1);
+    for level in [Level::IN_TIME, Level::LATEST] {
+        a_lease_ends_beside_searches(level, 4, 100, 1);
+    }
 }
 
-fn a_lease_ends_beside_searches(workers: usize, expiry_batch: usize, deadlock_visits: usize) {
-    let mut world = World::with_limits(Limits {
-        expiry_batch,
-        deadlock_visits,
-        ..Limits::default()
-    });
-    world.limit("per-repo", "repo", 9);
-    let unwanted = (0..100).map(|nth| item(&nth.to_string()));
-    world.batch(&unwanted.collect::<Vec<_>>());
+fn a_lease_ends_beside_searches(level: Level, workers: usize, expiry_batch: usize, visits: usize) {
+    let mut world = World::at(
+        level,
+        Limits {
+            expiry_batch,
+            deadlock_visits: visits,
+            search_steps: visits,
+            ..Limits::default()
+        },
+    );
+    world.limit("per-repo", "_queue, repo", 9);
     for nth in 0..workers {
         world.queued(
             Client::None,
             wait(&alloc::format!(r#"name="worker {nth}""#)),
         );
     }
+    let unwanted = (0..100).map(|nth| item(&nth.to_string()));
+    world.batch(&unwanted.collect::<Vec<_>>());
     world.granted(Client::None, lease("db"));
     let next = acquire("db", Exclusive, LEASE, 60_000);
     let (next, _) = world.queued(Client::None, next);
     world.ms += 9_999;
-    let jobs = [(); 2].map(|()| world.granted(Client::None, job(r#"repo="web""#, 0)));
+    let jobs = [(); 2].map(|()| world.granted(Client::None, job(r#"_queue="q", repo="web""#, 0)));
     world.told(Client::None, give_back(&jobs[0]));
     world.ms += 1;
     let (_, events) = world.told(Client::None, give_back(&jobs[1]));

@@ -1,0 +1,360 @@
+//! What skipped channels cost, and that a search which takes several entries has the same result.
+
+use super::workers::job;
+use super::*;
+use crate::limits::{CLAIM_LIMITS_MAX, SEARCH_STEPS_MAX, SELECTORS_MAX, WORKER_KINDS_KEPT};
+use core::ops::Range;
+
+mod budgets;
+
+const OUTDATED: Answer = Answer::Refused(Refusal::Outdated);
+/// The most visits to records in an entry that searches.
+const ENTRY_VISITS_MAX: u64 = 40 * SEARCH_STEPS_MAX as u64;
+
+fn channel_of(text: &str) -> Key {
+    Key::channel("q", Some(&pairs(text))).unwrap()
+}
+
+fn push_to(text: &str, priority: u8) -> Operation {
+    let how = How {
+        priority,
+        ..How::default()
+    };
+    let mut item = push("", text, how);
+    if let Operation::Push { channel, .. } = &mut item {
+        *channel = channel_of(text);
+    }
+    item
+}
+
+fn taint(text: &str, taints: &str) -> Operation {
+    Operation::Write(Write {
+        taints: Some(Tags::from_text(taints).unwrap_or(Tags::NONE)),
+        ..Write::on(channel_of(text))
+    })
+}
+
+fn take_by(selector: &str, order: ChannelOrder, wait_ms: u64) -> Operation {
+    Operation::Acquire(worker(selector, order, wait_ms))
+}
+
+/// A world in which each zone may make one step of a search in an entry.
+fn slow_world() -> World {
+    World::with_limits(Limits {
+        search_steps: 1,
+        ..Limits::default()
+    })
+}
+
+impl World {
+    fn load(&mut self, commands: impl Iterator<Item = Operation>) {
+        let all: Vec<_> = commands.map(|it| (Client::None, it)).collect();
+        for some in all.chunks(1000) {
+            self.batch(some);
+        }
+    }
+
+    fn has_work(&self) -> bool {
+        self.machine.next_deadline() == Some(self.machine.stamp())
+    }
+
+    /// Applies one entry, whose work must be bounded.
+    fn bounded<T>(&mut self, entry: impl FnOnce(&mut Self) -> T) -> T {
+        let before = self.machine.visits();
+        let result = entry(self);
+        let visits = self.machine.visits() - before;
+        assert!(self.audits || visits <= ENTRY_VISITS_MAX, "{visits}");
+        result
+    }
+
+    /// Proposes a command until it is decided, as a server does.
+    fn decide(&mut self, client: Client, operation: &Operation) -> (Answer, Vec<Event>) {
+        let mut all = Vec::new();
+        for _ in 0..1000 {
+            let (answer, events) = self.bounded(|world| world.told(client, operation.clone()));
+            all.extend(events);
+            if answer != OUTDATED {
+                return (answer, all);
+            }
+        }
+        panic!("{operation:?} is never decided");
+    }
+
+    /// Applies entries until no work is left.
+    fn finish_work(&mut self) -> Vec<Event> {
+        let mut all = Vec::new();
+        for _ in 0..1000 {
+            if !self.has_work() {
+                return all;
+            }
+            all.extend(self.bounded(|world| world.pass(0)));
+        }
+        panic!("the work never ends");
+    }
+
+    fn get(&mut self, operation: &Operation) -> Granted {
+        match self.decide(Client::None, operation).0 {
+            Answer::Granted(grant) => grant,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn run(&mut self, operation: &Operation) -> Vec<Event> {
+        let (_, mut events) = self.decide(Client::None, operation);
+        events.extend(self.finish_work());
+        events
+    }
+
+    /// The visits to records that an action causes when it is done for the second time.
+    fn cost(&mut self, mut action: impl FnMut(&mut Self)) -> u64 {
+        action(self);
+        let before = self.machine.visits();
+        action(self);
+        self.machine.visits() - before
+    }
+
+    /// Pushes items for a host that has no worker.
+    fn push_unwanted(&mut self, numbers: Range<usize>) {
+        self.load(numbers.map(|n| push_to(&format!(r#"host="down", n={n}u32"#), 0)));
+    }
+}
+
+/// The costs of takes and releases beside skipped channels and kinds of idle workers.
+fn costs(channels: usize, kinds: usize) -> Vec<u64> {
+    let mut world = World::new();
+    world.audits = false;
+    world.limit("per-tenant", "tenant", 1);
+    world.limit("per-site", "site", 1);
+    let mut holder = world.get(&job(r#"tenant="big""#, 0));
+    world.get(&job(r#"site="full""#, 0));
+    let skipped = [
+        r#"host="up", tenant="big""#,
+        r#"host="up", site="full", tenant="free""#,
+        r#"host="down""#,
+        r#"host="up", tainted=1u8"#,
+    ];
+    let name = |n: usize| format!("{}, n={n}u32", skipped[n % 4]);
+    world.load((0..channels).map(|n| push_to(&name(n), (n % 3) as u8)));
+    world.load(
+        (3..channels)
+            .step_by(4)
+            .map(|n| taint(&name(n), "{gpu=1u8}")),
+    );
+    let idle = |n| take_by(&format!("idle={n}u32"), ChannelOrder::ALL[n % 4], 3_600_000);
+    for n in 0..kinds {
+        world.run(&idle(n));
+    }
+    let mut costs = Vec::new();
+    for order in ChannelOrder::ALL {
+        let take = take_by(r#"host="up""#, order, 0);
+        let no_item = Answer::Refused(Refusal::NoItem);
+        costs.push(world.cost(|world| assert_eq!(world.decide(Client::None, &take).0, no_item)));
+        costs.push(world.cost(|world| {
+            world.run(&push_to(r#"host="up", tenant="small""#, 0));
+            let grant = world.get(&take);
+            assert_eq!(grant.key(), &channel_of(r#"host="up", tenant="small""#));
+            world.run(&done(&grant));
+        }));
+        // The permit for which a quarter of the channels wait comes back, and is taken again.
+        costs.push(world.cost(|world| {
+            world.run(&give_back(&holder));
+            holder = world.get(&take);
+            assert_eq!(world.decide(Client::None, &take).0, no_item);
+        }));
+    }
+    costs.push(world.cost(|world| {
+        let unrelated = world.get(&job(r#"tenant="other""#, 0));
+        world.run(&give_back(&unrelated));
+    }));
+    costs
+}
+
+fn assert_at_most_twice(few: &[u64], many: &[u64]) {
+    let mut both = few.iter().zip(many);
+    assert!(both.all(|(few, many)| *many <= 2 * few), "{few:?} {many:?}");
+}
+
+#[test]
+fn takes_and_releases_cost_the_same_beside_a_hundred_times_the_skipped_channels() {
+    assert_at_most_twice(&costs(1000, 1), &costs(99_999, 1));
+}
+
+#[test]
+fn the_same_holds_beside_all_kinds_of_workers_which_an_unrelated_release_does_not_wake() {
+    let (few, many) = (costs(100, SELECTORS_MAX), costs(400, SELECTORS_MAX));
+    assert_at_most_twice(&few, &many);
+    // The workers' own locks make the index of all locks deeper.
+    let release = many.len() - 1;
+    assert_at_most_twice(&costs(100, 1)[release..], &many[release..]);
+}
+
+#[test]
+fn many_groups_that_have_room_cost_only_the_first_takes() {
+    let cost = |tenants: usize| {
+        let mut world = World::new();
+        world.audits = false;
+        world.limit("per-tenant", "tenant", 0);
+        let name = |n| format!("n={n}u32, tenant={}u32", n % tenants);
+        world.load((0..2 * tenants).map(|n| push_to(&name(n), 0)));
+        world.run(&take());
+        world.run(&set("per-tenant", "tenant", Some(1)));
+        let mut next = 0;
+        let mut take_next = |world: &mut World| {
+            let grant = world.get(&take());
+            assert_eq!(grant.key(), &channel_of(&name(next)));
+            world.run(&done(&grant));
+            next += 1;
+        };
+        world.cost(&mut take_next);
+        [world.cost(take_next)]
+    };
+    assert_at_most_twice(&cost(20), &cost(5000));
+}
+
+#[test]
+fn an_unfinished_take_is_not_remembered_as_answered() {
+    let mut world = slow_world();
+    let id = world.session(60_000, "worker");
+    let numbered = Client::Session {
+        id,
+        seq: RequestSeq::new(1),
+        done_through: RequestSeq::new(0),
+    };
+    world.push_unwanted(0..3);
+    for (client, host) in [(key(1), r#"host="a""#), (numbered, r#"host="b""#)] {
+        world.run(&push_to(host, 0));
+        let take = take_by(host, ChannelOrder::Oldest, 0);
+        for _ in 0..2 {
+            assert_eq!(world.ask(client, take.clone()), OUTDATED);
+            world.restart();
+        }
+        assert_eq!(world.granted(client, take).key(), &channel_of(host));
+    }
+}
+
+/// A worker waits, and has just begun a search of many entries for an item of the tenant `a`. `claim` has
+/// come after it, and before the permit came back.
+fn searching_worker(claim: Option<Operation>) -> (World, TicketId) {
+    let mut world = slow_world();
+    world.limit("per-tenant", "tenant", 1);
+    let holder = world.get(&job(r#"tenant="a""#, 0));
+    let (worker, _) = world.queued(Client::None, wait(r#"host="up""#));
+    world.push_unwanted(0..20);
+    world.run(&push_to(r#"host="up", tenant="a""#, 0));
+    claim.map(|claim| world.queued(Client::None, claim));
+    world.ask(Client::None, give_back(&holder));
+    assert!(world.has_work());
+    world.restart();
+    (world, worker)
+}
+
+#[test]
+fn no_later_claim_overtakes_a_worker_whose_search_is_unfinished() {
+    let (mut world, worker) = searching_worker(Some(job(r#"tenant="a""#, 60_000)));
+    assert_eq!(offers(&world.finish_work()), [worker]);
+    let later_worker = take_by(r#"tenant="a""#, ChannelOrder::RoundRobin, 0);
+    for new in [job(r#"tenant="a""#, 0), later_worker] {
+        let (mut world, worker) = searching_worker(None);
+        let (answer, events) = world.decide(Client::None, &new);
+        assert!(matches!(answer, Answer::Refused(_)), "{answer:?}");
+        assert_eq!(offers(&events), [worker]);
+    }
+}
+
+#[test]
+fn a_take_behind_an_unfinished_search_gets_the_item_that_is_left() {
+    let (mut world, _) = searching_worker(None);
+    world.ask(Client::None, push_to(r#"host="up""#, 0));
+    let grant = world.get(&take_by(r#"host="up""#, ChannelOrder::Oldest, 0));
+    assert_eq!(grant.key(), &channel_of(r#"host="up""#));
+}
+
+#[test]
+fn a_search_does_not_delay_those_of_another_zone() {
+    let mut world = World::new();
+    world.audits = false;
+    world.limit("paused", "host", 0);
+    world.push_unwanted(0..4 * SEARCH_STEPS_MAX);
+    world.run(&wait(""));
+    world.ask(Client::None, set("paused/x", "x", Some(0)));
+    world.zone = 1;
+    world.push_unwanted(0..100);
+    world.ask(Client::None, push_to(r#"host="up""#, 0));
+    world.granted(
+        Client::None,
+        take_by(r#"host="up""#, ChannelOrder::Oldest, 0),
+    );
+    assert!(world.has_work());
+}
+
+#[test]
+fn a_kind_of_worker_does_not_inherit_the_verdicts_of_one_that_it_replaces() {
+    let mut world = World::new();
+    world.push_unwanted(0..20);
+    world.run(&wait("idle=any"));
+    world.audits = false;
+    for n in 0..WORKER_KINDS_KEPT {
+        world.run(&take_by(&format!("other={n}u32"), ChannelOrder::Oldest, 0));
+    }
+    world.audits = true;
+    world.restart();
+    let kinds = world.machine.items.kinds_in(ZoneId::new(0));
+    assert_eq!((kinds.len(), kinds[0].id.number), (WORKER_KINDS_KEPT, 1));
+    for n in [18, 19] {
+        let grant = world.get(&take_by("n>=18u32", ChannelOrder::Oldest, 0));
+        assert_eq!(
+            grant.key(),
+            &channel_of(&format!(r#"host="down", n={n}u32"#))
+        );
+    }
+}
+
+#[test]
+fn a_channel_with_too_many_limits_returns_when_one_is_removed() {
+    let mut world = World::new();
+    let names = |bits: usize| {
+        let set = (0..7).filter(|bit| bits >> bit & 1 == 1);
+        let names: Vec<String> = set.map(|bit| format!("p{bit}=1u8")).collect();
+        names.join(", ")
+    };
+    for n in 0..=CLAIM_LIMITS_MAX {
+        world.limit(&n.to_string(), &names(n + 1), 1);
+    }
+    world.run(&push_to(&names(127), 0));
+    let (worker, _) = world.queued(Client::None, wait(""));
+    world.restart();
+    let events = world.run(&Operation::RemoveLimit { name: "0".into() });
+    assert_eq!(offers(&events), [worker]);
+}
+
+#[test]
+fn a_dry_run_searches_only_a_part_of_a_queue_and_says_so() {
+    let mut world = World::new();
+    world.audits = false;
+    world.push_unwanted(0..2000);
+    let operation = take_by(r#"host="up""#, ChannelOrder::Oldest, 0);
+    let command = world.encode(Validity::ALWAYS, Client::None, operation.clone());
+    let command = codec::decode(&command).unwrap();
+    let outcome = world.machine.dry_run(&command);
+    assert!(matches!(outcome, DryRun::Fail(Refusal::Invalid { .. })));
+    world.run(&operation);
+    let outcome = world.machine.dry_run(&command);
+    assert_eq!(outcome, DryRun::Fail(Refusal::NoItem));
+}
+
+#[test]
+fn a_channel_whose_item_failed_goes_behind_those_that_were_ready() {
+    let orders = [
+        (Level::IN_TIME, ["a1", "a2", "b1"]),
+        (Level::LATEST, ["b1", "a1", "a2"]),
+    ];
+    for (level, order) in orders {
+        let mut world = World::at(level, Limits::default());
+        world.push_all(&["a1", "a2", "b1"]);
+        let grant = world.take("a1");
+        world.retry_ms(&grant);
+        world.pass(1000);
+        world.restart();
+        assert_eq!(world.drain(ChannelOrder::Oldest), order);
+    }
+}

@@ -1,0 +1,91 @@
+//! How much the searches for channels may do in one entry, and the claims that wait for the next one.
+
+use crate::ids::ZoneId;
+use crate::machine::Machine;
+use crate::machine::key::KeyKind;
+use crate::machine::queue_key::QueueKey;
+use crate::machine::state::WaitQueue;
+use crate::machine::table::Ref;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+
+/// However much other zones have used, a zone gets this fraction of an entry's work.
+const SMALLEST_SHARE: usize = 64;
+
+/// The work that zones have done. Each may do half of what the others have left.
+#[derive(Debug, Default)]
+pub(super) struct Shares {
+    used: usize,
+    by_zone: BTreeMap<ZoneId, usize>,
+}
+
+impl Shares {
+    /// What a zone may still do, if an entry may do `total`.
+    pub(super) fn left(&self, zone: ZoneId, total: usize) -> usize {
+        let own = self.by_zone.get(&zone).copied().unwrap_or(0);
+        let share = total.saturating_sub(self.used - own) / 2;
+        share.max(total / SMALLEST_SHARE).max(1).saturating_sub(own)
+    }
+
+    pub(super) fn spend(&mut self, zone: ZoneId, work: usize) {
+        if work > 0 {
+            self.used += work;
+            *self.by_zone.entry(zone).or_default() += work;
+        }
+    }
+}
+
+/// The searches of the present entry. It is empty between entries.
+#[derive(Debug, Default)]
+pub(in crate::machine) struct Searches {
+    /// Steps whose results are remembered, so that any number of them makes progress.
+    pub(super) steps: Shares,
+    /// Searches for earlier workers. Once they have begun for a claim, all of them are made.
+    pub(super) checks: Shares,
+    /// The zones in which a claim had to yield to a deferred worker. Those checks are not counted, and are
+    /// not made again: otherwise later claims could use up the checks that the worker needs itself.
+    pub(super) yielding: BTreeSet<ZoneId>,
+    /// The wait queues whose first claim depends on an unfinished search. They join the work list at the
+    /// end of the entry, so that they are tried only once in it.
+    postponed: Vec<Ref<WaitQueue>>,
+    /// The zones of those queues.
+    unfinished: BTreeSet<ZoneId>,
+    /// The earliest claim for limits in those queues, by zone.
+    first_claims: BTreeMap<ZoneId, QueueKey>,
+}
+
+impl Searches {
+    /// Whether a claim for limits that came before `turn` depends on an unfinished search.
+    pub(super) fn have_claim_before(&self, zone: ZoneId, turn: QueueKey) -> bool {
+        self.first_claims.get(&zone).is_some_and(|it| *it < turn)
+    }
+
+    /// Whether a waiting claim of the zone depends on an unfinished search.
+    pub(super) fn are_unfinished_in(&self, zone: ZoneId) -> bool {
+        self.unfinished.contains(&zone)
+    }
+}
+
+impl Machine {
+    /// Leaves the first claim of a queue to the next entry.
+    pub(in crate::machine) fn postpone(&mut self, zone: ZoneId, queue: Ref<WaitQueue>) {
+        self.searches.unfinished.insert(zone);
+        let lock = self.queues.at(queue).lock;
+        let is_claim = KeyKind::of(&self.locks.at(lock).key) != KeyKind::Workers;
+        if let Some(turn) = self.first_turn_at(lock).filter(|_| is_claim) {
+            let first = self.searches.first_claims.entry(zone).or_insert(turn);
+            *first = turn.min(*first);
+        }
+        if !self.queues.set_in_work(queue, true) {
+            self.searches.postponed.push(queue);
+        }
+    }
+
+    /// Ends the searches of an entry.
+    pub(in crate::machine) fn end_searches(&mut self) {
+        for queue in core::mem::take(&mut self.searches).postponed {
+            self.queues.set_in_work(queue, false);
+            self.defer(queue);
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! Serves workers and claims in the order of their arrival. Workers do not wait in the queues of counters
+//! and channels, so later claims would otherwise take each permit that comes back. A claim that depends on
+//! an unfinished search is decided in a later entry.
+
+use super::search::Unfinished;
+use crate::ids::ZoneId;
+use crate::machine::Machine;
+use crate::machine::answer::Refusal;
+use crate::machine::indirect::Resolved;
+use crate::machine::key::{Key, KeyKind, is_counter};
+use crate::machine::parts::Part;
+use crate::machine::queue_key::QueueKey;
+use crate::machine::state::Lock;
+use crate::machine::table::Ref;
+use alloc::vec::Vec;
+
+impl Machine {
+    /// The lock of a worker that goes before a waiting claim which is about to get these locks, because it
+    /// came earlier and can get a channel.
+    pub(in crate::machine) fn earlier_worker(
+        &mut self,
+        (zone, turn): (ZoneId, QueueKey),
+        parts: &[Part],
+    ) -> Result<Option<Ref<Lock>>, Unfinished> {
+        if !self.remembers_searches() {
+            return Ok(self.walk_for_earlier_worker((zone, turn), parts));
+        }
+        // That claim may be about to take a permit, or to make way at its counter.
+        if self.searches.have_claim_before(zone, turn) {
+            return Err(Unfinished);
+        }
+        let rivals = self.rivals((zone, turn), parts);
+        self.first_with_channel(zone, rivals)
+    }
+
+    /// Checks the decision on a new claim against the claims that wait for a later entry. If one of those
+    /// could change it, the claim is proposed again. Other waiting claims are known to be blocked.
+    pub(in crate::machine) fn after_deferred_claims(
+        &mut self,
+        (zone, own): (ZoneId, &Key),
+        turn: QueueKey,
+        decision: Result<Resolved, Refusal>,
+    ) -> Result<Resolved, Refusal> {
+        let is_unfinished = self.searches.are_unfinished_in(zone);
+        if !self.remembers_searches() || !(is_unfinished || self.is_behind()) {
+            return decision;
+        }
+        let deferred = |key: &Key| {
+            let lock = self.locks.named(zone, key.as_bytes());
+            lock.filter(|at| self.is_deferred(*at))
+        };
+        let is_open = match &decision {
+            Err(Refusal::NoItem) => is_unfinished || deferred(own).is_some(),
+            Err(Refusal::Limited { limit, .. }) => {
+                deferred(&limit.counter).is_some_and(|at| self.has_free_permit(at))
+            }
+            Ok(Resolved::Free { .. }) if self.searches.have_claim_before(zone, turn) => true,
+            Ok(Resolved::Free { parts, .. }) => {
+                let mut rivals = self.rivals((zone, turn), parts);
+                rivals.retain(|(lock, _)| self.is_deferred(*lock));
+                !matches!(self.first_with_channel(zone, rivals), Ok(None))
+            }
+            Ok(Resolved::Blocked(_)) | Err(_) => false,
+        };
+        if is_open {
+            Err(Refusal::Outdated)
+        } else {
+            decision
+        }
+    }
+
+    /// Whether the queue of a lock is left to a later entry.
+    fn is_deferred(&self, lock: Ref<Lock>) -> bool {
+        let queue = self.queues.of(self.locks.at(lock));
+        queue.is_some_and(|queue| queue.in_work)
+    }
+
+    /// The workers that came before a claim and may want one of its locks, each with its turn.
+    fn rivals(
+        &self,
+        (zone, turn): (ZoneId, QueueKey),
+        parts: &[Part],
+    ) -> Vec<(Ref<Lock>, QueueKey)> {
+        let mut keys = parts.iter().map(|part| part.key.as_bytes());
+        let counters: Vec<&[u8]> = keys.clone().filter(|key| is_counter(key)).collect();
+        let channel = keys.find(|key| KeyKind::of(key) == KeyKind::Channel);
+        let all = self.workers_for(zone, &counters, channel).into_iter();
+        let all = all.filter_map(|lock| Some((lock, self.first_turn_at(lock)?)));
+        all.take_while(|(_, front)| *front < turn).collect()
+    }
+
+    /// The first of these workers that can get a channel, unless its own turn is left to a later entry.
+    fn first_with_channel(
+        &mut self,
+        zone: ZoneId,
+        workers: Vec<(Ref<Lock>, QueueKey)>,
+    ) -> Result<Option<Ref<Lock>>, Unfinished> {
+        let must_yield = self.searches.yielding.contains(&zone)
+            && workers.iter().any(|(lock, _)| self.is_deferred(*lock));
+        let may_check = self.searches.checks.left(zone, self.limits.search_steps) > 0;
+        if must_yield || !(may_check || workers.is_empty()) {
+            return Err(Unfinished);
+        }
+        let mut checks = 0;
+        let first = workers.into_iter().find_map(|(lock, front)| {
+            checks += 1;
+            let key = Key::copied(&self.locks.at(lock).key);
+            let (channel, _) = self.searching((zone, &key), |machine, search| {
+                machine.next_channel((zone, &key), front, search)
+            });
+            channel.map(|found| found.map(|_| lock)).transpose()
+        });
+        if matches!(first, Some(Ok(lock)) if self.is_deferred(lock)) {
+            self.searches.yielding.insert(zone);
+            return Err(Unfinished);
+        }
+        self.searches.checks.spend(zone, checks);
+        first.transpose()
+    }
+}

@@ -1,0 +1,363 @@
+//! Finds the channel for a worker: the first in its order that it accepts, and that no lock blocks.
+//!
+//! A search remembers why it skips a channel, and later searches do not visit that channel again. A
+//! blocked channel joins the group at its lock (`store/items/groups.rs`), and a rejected one gets verdicts
+//! (`store/items/verdicts.rs`). Each such step counts towards the entry's allowance. A search that runs
+//! out of steps has no result, and is made again in a later entry. What is remembered never changes the
+//! result, but it decides in which entry that comes. So it is in the snapshot.
+//!
+//! A search merges the channels that wait at no lock with those of the open groups. If there are many of
+//! these, each search takes a channel out of each, so that it pays for a group only as often as channels
+//! have joined that.
+
+use super::{ChannelOrder, Item, Take};
+use crate::hash::{hash64, hash64_after};
+use crate::ids::ZoneId;
+use crate::limits::DEADLOCK_VISITS_MAX;
+use crate::machine::Machine;
+use crate::machine::command::Mode;
+use crate::machine::indirect::Resolved;
+use crate::machine::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, is_counter, text_in};
+use crate::machine::level::Level;
+use crate::machine::parts::Part;
+use crate::machine::queue_key::QueueKey;
+use crate::machine::state::{Grant, Lock};
+use crate::machine::store::{ChannelGroup, Room, Scope, Turn, Walk, WorkQueue};
+use crate::machine::table::Ref;
+use alloc::borrow::Cow;
+use alloc::vec::Vec;
+
+/// The number of free channels among which the random order chooses. The position at which it begins
+/// favours channels behind a large gap between hashes.
+const RANDOM_CHOICES: usize = 16;
+/// The number of open groups that a search merges without shrinking them.
+const GROUPS_MERGED: usize = 8;
+/// So many selectors are matched in the time of one step.
+const VERDICTS_A_STEP: usize = 8;
+/// A new kind of worker is remembered if it rejects so many channels. Otherwise the workers of many small
+/// queues would displace those of a large one.
+const REJECTIONS_REMEMBERED: usize = 16;
+/// Stands for the limit at which channels wait to which too many limits apply. No limit has this name.
+const TOO_MANY_LIMITS: &str = "-";
+
+/// A search has used up its steps.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::machine) struct Unfinished;
+
+/// What a step of a search has found.
+#[derive(Debug)]
+enum Finding {
+    /// The lock of a group has only this room.
+    Closed(Ref<ChannelGroup>, Room),
+    /// A group is one of many open ones.
+    Surplus(Ref<ChannelGroup>),
+    /// The worker does not accept the channel of this item.
+    Rejected(Ref<Item>),
+    /// A lock blocks the channel of this item.
+    Blocked(Ref<Item>, Key),
+}
+
+/// The work of one search. The search changes nothing, so that dry runs can make it too.
+#[derive(Debug, Default)]
+pub(in crate::machine) struct Search {
+    steps_max: usize,
+    steps: usize,
+    findings: Vec<Finding>,
+    /// The channels that were passed, by the rules of the second level.
+    pub(super) passed: usize,
+}
+
+impl Search {
+    fn with_steps(steps_max: usize) -> Self {
+        Self {
+            steps_max,
+            ..Self::default()
+        }
+    }
+
+    /// A search that always finishes, for audits.
+    pub(in crate::machine) fn unlimited() -> Self {
+        Self::with_steps(usize::MAX)
+    }
+
+    /// A search that costs a query about as much as one for a deadlock.
+    pub(in crate::machine) fn of_dry_run() -> Self {
+        Self::with_steps(DEADLOCK_VISITS_MAX)
+    }
+
+    const fn has_steps(&self) -> bool {
+        self.steps < self.steps_max
+    }
+
+    fn note(&mut self, finding: Finding, steps: usize) -> Result<(), Unfinished> {
+        if !self.has_steps() {
+            return Err(Unfinished);
+        }
+        self.steps += steps;
+        self.findings.push(finding);
+        Ok(())
+    }
+}
+
+impl Machine {
+    /// Whether searches remember what they skip. At the second level, each is a plain walk.
+    pub(in crate::machine) fn remembers_searches(&self) -> bool {
+        self.level >= Level::SENDER_TIME
+    }
+
+    /// Lets `decide` search within the zone's allowance, if it is about workers, and remembers what it
+    /// finds. Returns its result, and the channels that it passed by the rules of the second level.
+    pub(in crate::machine) fn searching<T>(
+        &mut self,
+        (zone, own): (ZoneId, &Key),
+        decide: impl FnOnce(&Self, &mut Search) -> T,
+    ) -> (T, usize) {
+        let mut search = Search::default();
+        if self.remembers_searches() && own.kind() == KeyKind::Workers {
+            search.steps_max = self.searches.steps.left(zone, self.limits.search_steps);
+            while search.has_steps() && self.items.continue_reopening(zone) {
+                search.steps += 1;
+            }
+        }
+        let (result, passed) = (decide(self, &mut search), search.passed);
+        self.searches.steps.spend(zone, search.steps);
+        self.remember((zone, own), search);
+        (result, passed)
+    }
+
+    fn remember(&mut self, (zone, workers): (ZoneId, &Key), search: Search) {
+        let findings = search.findings.iter();
+        let rejections = findings.filter(|it| matches!(it, Finding::Rejected(_)));
+        // Without steps left, the next search must not need the same ones again.
+        let needed = if search.has_steps() {
+            REJECTIONS_REMEMBERED
+        } else {
+            1
+        };
+        if rejections.count() >= needed {
+            self.add_kinds(zone, workers);
+        }
+        let is_known = !search.findings.is_empty() && self.items.kind_of(zone, workers).is_some();
+        for finding in search.findings {
+            match finding {
+                Finding::Closed(group, room) => self.items.set_room(group, room),
+                Finding::Surplus(group) => self.items.shrink(group),
+                Finding::Rejected(item) if is_known => self.judge(item),
+                Finding::Rejected(_) => {}
+                Finding::Blocked(item, lock) => self.park(item, &lock),
+            }
+        }
+    }
+
+    /// Remembers a kind of worker, and those that wait for the same queue: one visit to a channel then
+    /// serves all of them.
+    fn add_kinds(&mut self, zone: ZoneId, workers: &Key) {
+        if self.items.kind_of(zone, workers).is_none() {
+            let waiting = self.workers.of_queue(zone, workers.queue());
+            let waits = |key: &Key| self.workers.has(zone, key);
+            for key in waiting.map(|(key, _)| key).chain([workers]) {
+                self.items.add_kind(zone, key, waits);
+            }
+        }
+    }
+
+    /// Completes the verdicts on the channel of a next item.
+    pub(super) fn judge(&mut self, at: Ref<Item>) {
+        let item = self.items.at(at);
+        let (zone, channel, known) = (item.zone, &item.channel, &item.marks.verdicts);
+        let accepts = |take: &Take| self.accepts(zone, take, channel.as_bytes());
+        let verdicts = self.items.judged((zone, channel), known, accepts);
+        if verdicts != *known {
+            self.items.mark(at, |marks| marks.verdicts = verdicts);
+        }
+    }
+
+    /// Lets the channel of a next item wait at a lock.
+    pub(super) fn park(&mut self, at: Ref<Item>, lock: &Key) {
+        let room = self.room_at(self.items.at(at).zone, lock);
+        self.items.park(at, lock, room);
+    }
+
+    /// The channel that a worker gets, with the counters of its limits.
+    pub(in crate::machine) fn next_channel(
+        &self,
+        (zone, workers): (ZoneId, &Key),
+        queue_key: QueueKey,
+        search: &mut Search,
+    ) -> Result<Option<Resolved>, Unfinished> {
+        if !self.remembers_searches() {
+            return Ok(self.walk_channels((zone, workers), queue_key, &mut search.passed));
+        }
+        let queue = self.items.queue(zone, workers.queue());
+        let Some(queue) = queue.filter(|it| it.ready() > 0) else {
+            return Ok(None);
+        };
+        let kind = self.items.kind_of(zone, workers);
+        let known = kind.map(|kind| Cow::Borrowed(&kind.take));
+        let Some(take) = known.or_else(|| Take::of(workers).map(Cow::Owned)) else {
+            return Ok(None);
+        };
+        // It does not depend on the time, so that a search has the same result in a later entry.
+        let fence = self.zones.get(&zone).map_or(0, |zone| zone.fence.get());
+        let random = hash64(&fence.to_le_bytes());
+        let (first, choices) = match take.order {
+            ChannelOrder::RoundRobin => (self.items.next_turn(zone, workers), 1),
+            ChannelOrder::Random => (random, RANDOM_CHOICES),
+            ChannelOrder::Oldest | ChannelOrder::Priority => (0, 1),
+        };
+        let (order, kind) = (take.order, kind.map(|kind| kind.id));
+        let walk = Walk { order, first, kind };
+        let free = self.free_channels((queue, &take), (walk, choices), queue_key, search)?;
+        let lot = |(channel, _): &(&Key, Vec<Part>)| hash64_after(random, channel.as_bytes());
+        Ok(free.into_iter().min_by_key(lot).map(|(channel, parts)| {
+            let turn = (order == ChannelOrder::RoundRobin).then(|| Turn {
+                workers: workers.clone(),
+                channel: channel.clone(),
+            });
+            Resolved::free(parts, turn)
+        }))
+    }
+
+    /// The first channels of a walk that a worker could get, each with its locks.
+    fn free_channels<'a>(
+        &'a self,
+        (queue, take): (&'a WorkQueue, &Take),
+        (walk, most): (Walk, usize),
+        queue_key: QueueKey,
+        search: &mut Search,
+    ) -> Result<Vec<(&'a Key, Vec<Part>)>, Unfinished> {
+        let (zone, mut free) = (queue.zone, Vec::new());
+        let groups = self.open_groups(queue, queue_key, search)?;
+        for at in self.items.ready(queue, &groups, walk) {
+            let Item { channel, marks, .. } = self.items.at(at);
+            if !self.accepts(zone, take, channel.as_bytes()) {
+                let known = self.items.kinds_to_ask((zone, channel), &marks.verdicts);
+                let new = walk.kind.map_or(self.workers.count_in(zone), |_| 0);
+                let steps = 1 + (known.count() + new) / VERDICTS_A_STEP;
+                search.note(Finding::Rejected(at), steps)?;
+                continue;
+            }
+            match self.locks_of_channel((zone, channel), queue_key) {
+                Ok(parts) => free.push((channel, parts)),
+                Err(lock) if self.stops_whole_queue(zone, &lock) => break,
+                Err(lock) => search.note(Finding::Blocked(at, lock), 1)?,
+            }
+            if free.len() == most {
+                break;
+            }
+        }
+        Ok(free)
+    }
+
+    /// The groups of a queue in which a worker may find a channel.
+    fn open_groups(
+        &self,
+        queue: &WorkQueue,
+        queue_key: QueueKey,
+        search: &mut Search,
+    ) -> Result<Vec<Ref<ChannelGroup>>, Unfinished> {
+        let needed = if self.items.has_reopening(queue.zone) {
+            Room::None
+        } else {
+            Room::Before(queue_key)
+        };
+        let mut open = Vec::new();
+        for at in queue.groups_with(needed) {
+            let room = self.room_at(queue.zone, &self.items.group(at).blocker);
+            if room < needed {
+                search.note(Finding::Closed(at, room), 1)?;
+                continue;
+            }
+            if open.len() >= GROUPS_MERGED {
+                search.note(Finding::Surplus(at), 1)?;
+            }
+            open.push(at);
+        }
+        Ok(open)
+    }
+
+    /// The locks that a worker gets with a channel, or one that blocks it.
+    pub(super) fn locks_of_channel(
+        &self,
+        (zone, channel): (ZoneId, &Key),
+        queue_key: QueueKey,
+    ) -> Result<Vec<Part>, Key> {
+        let mut parts = self.counters_of_channel(zone, channel.as_bytes())?;
+        let (key, mode) = (channel.clone(), Mode::Exclusive);
+        parts.push(Part { key, mode });
+        let blocked = parts
+            .iter()
+            .find(|it| !self.is_free_for(zone, queue_key, it));
+        match blocked {
+            Some(part) => Err(part.key.clone()),
+            None => Ok(parts),
+        }
+    }
+
+    /// The counters of a channel. If too many limits apply, the error is a counter that never has room.
+    pub(super) fn counters_of_channel(
+        &self,
+        zone: ZoneId,
+        channel: &[u8],
+    ) -> Result<Vec<Part>, Key> {
+        let counters = self.counters(zone, channel, 1);
+        counters.map_err(|_| Key::counter(TOO_MANY_LIMITS, core::iter::empty()))
+    }
+
+    /// Whether all channels of a queue count in this counter.
+    pub(super) fn stops_whole_queue(&self, zone: ZoneId, counter: &Key) -> bool {
+        let limit = self
+            .rules
+            .get(zone, text_in(counter.as_bytes(), LIMIT_NAME));
+        limit.is_some_and(|limit| {
+            let mut names = limit.group.raw().map(|pair| pair.name);
+            names.all(|name| name == QUEUE_NAME.as_bytes()) && !self.rules.has_overrides(limit)
+        })
+    }
+
+    /// The workers for which [`Self::is_free_for`] holds of a counter or a channel.
+    pub(in crate::machine) fn room_at(&self, zone: ZoneId, key: &Key) -> Room {
+        let found = self.locks.named(zone, key.as_bytes());
+        let lock = found.map(|at| self.locks.at(at));
+        let has_room = if is_counter(key.as_bytes()) {
+            let limit = self.rules.get(zone, text_in(key.as_bytes(), LIMIT_NAME));
+            let taken = found.map_or(0, |at| self.locks.permits_taken(at));
+            limit.is_some_and(|limit| taken < limit.capacity().into())
+        } else {
+            !lock.is_some_and(|lock| self.queues.is_taken(lock))
+        };
+        let front = lock.and_then(|lock| self.queues.front(self.queues.of(lock)?));
+        let front = front.map(|at| self.ticket_at(at));
+        match front.filter(|claim| !claim.is_passed_over()) {
+            _ if !has_room => Room::None,
+            Some(claim) => Room::Before(claim.queue_key()),
+            None => Room::All,
+        }
+    }
+
+    /// Opens the groups at the locks of a grant that ends.
+    pub(in crate::machine) fn reopen_groups_of(&mut self, grant: Ref<Grant>) {
+        if self.items.has_groups() {
+            let holds = self.grants.holds_of(self.grants.at(grant));
+            let locks: Vec<Ref<Lock>> = holds.map(|(_, hold)| hold.lock).collect();
+            locks.into_iter().for_each(|at| self.reopen_groups_at(at));
+        }
+    }
+
+    /// Opens the groups at a lock that a holder or a waiting claim leaves.
+    pub(in crate::machine) fn reopen_groups_at(&mut self, lock: Ref<Lock>) {
+        if self.items.has_groups() {
+            let lock = self.locks.at(lock);
+            if matches!(KeyKind::of(&lock.key), KeyKind::Counter | KeyKind::Channel) {
+                self.items.reopen_at(lock.zone, &lock.key);
+            }
+        }
+    }
+
+    /// Frees the channels that wait because of a limit or an override which is removed.
+    pub(in crate::machine) fn dissolve_groups_of(&mut self, zone: ZoneId, limit: &str) {
+        for name in [limit, TOO_MANY_LIMITS] {
+            self.items.reopen_limit(zone, name, Scope::Dissolve);
+        }
+    }
+}
