@@ -242,6 +242,9 @@ pub const DEADLOCK_VISITS_MAX: usize = 1000;
 pub const DEADLOCK_SEARCHES_MAX: usize = 64;
 /// Visits of all those searches together, from level 3 on. They take about a millisecond.
 pub const ENTRY_VISITS_MAX: usize = 8 * DEADLOCK_VISITS_MAX;
+/// Pieces of left-over work that one entry looks at, from level 3 on. A queue may have nothing to serve,
+/// or wait for a search, and then uses no keys.
+pub const ENTRY_CHANNELS_MAX: usize = 512;
 /// Zones of one cluster.
 pub const ZONES_MAX: usize = 1024;
 /// The largest capacity of a lock that is shared by permits.

@@ -35,12 +35,12 @@ impl WorkBudget {
         }
     }
 
-    /// The same budget with at most so many overdue keys and visits. It keeps its channels, because a
-    /// claim overtakes a worker whose search finds none left.
-    pub(super) fn at_most(self, overdue: usize, visits: usize) -> Self {
+    /// The same budget with at most so many overdue keys, visits and channels.
+    pub(super) fn at_most(self, overdue: usize, visits: usize, channels: usize) -> Self {
         Self {
             overdue: self.overdue.min(overdue),
             visits: self.visits.min(visits),
+            channels: self.channels.min(channels),
             ..self
         }
     }

@@ -18,7 +18,9 @@ use super::level::Level;
 use super::state::{Grant, Lock, Ticket};
 use super::table::Ref;
 use crate::ids::ZoneId;
-use crate::limits::{DEADLOCK_SEARCHES_MAX, ENTRY_VISITS_MAX, EXPIRY_BATCH_MAX};
+use crate::limits::{
+    DEADLOCK_SEARCHES_MAX, ENTRY_CHANNELS_MAX, ENTRY_VISITS_MAX, EXPIRY_BATCH_MAX,
+};
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -105,7 +107,8 @@ impl Machine {
             bounded(limits.deadlock_visits * DEADLOCK_SEARCHES_MAX),
         );
         if self.level >= Level::SENDER_TIME {
-            self.budget = self.budget.at_most(EXPIRY_BATCH_MAX, ENTRY_VISITS_MAX);
+            let budget = self.budget;
+            self.budget = budget.at_most(EXPIRY_BATCH_MAX, ENTRY_VISITS_MAX, ENTRY_CHANNELS_MAX);
         }
     }
 
