@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use tenure_core::config::{Access, Change};
 use tenure_core::ids::{Fence, RequestId, Tag};
 use tenure_core::machine::OlderCount;
-use tenure_core::machine::answer::Answer;
+use tenure_core::machine::answer::{Answer, Refusal};
 use tenure_core::machine::command::{Cause, Client, Force, Kill, Mode};
 use tenure_core::machine::key::{Key, path_prefix};
 use tenure_core::machine::parts::Parts;
@@ -44,6 +44,7 @@ pub(super) fn send_all(large: &mut Large) {
         sender.sessions();
         sender.limits();
         sender.items();
+        sender.takes();
         sender.reads();
         sender.lists();
         sender.watches();
@@ -122,6 +123,12 @@ fn selector(text: &str) -> Option<Selector> {
 fn explain(ask: Ask) -> Ask {
     let (ask, is_stale) = (Box::new(ask), false);
     Ask::Explain { ask, is_stale }
+}
+
+/// A worker that may have none of the channels of the large state.
+fn take(order: ChannelOrder, wait_ms: u64) -> Ask {
+    let parts = Parts::next_item("jobs", selector("host != \"down\"").as_ref(), order);
+    claim_of(parts.expect("it is a queue"), wait_ms)
 }
 
 fn events(of: Scope, after: Option<EventId>) -> EventQuery {
@@ -331,6 +338,32 @@ impl Sender<'_> {
         self.ask("push", |n| push("small", &format!("n={n}u32")));
         let taken = self.ask("take", take);
         self.ask("done", |n| Ask::Complete {
+            proof: proof(&taken[n]),
+        });
+    }
+
+    /// Workers at channels that a limit, a taint or their selector keeps from them.
+    fn takes(&mut self) {
+        let (oldest, count) = (ChannelOrder::Oldest, self.count);
+        self.search("explain a take", Sliced, |_| explain(take(oldest, 0)));
+        let requests = self.requests(|_| take(oldest, 0));
+        let replies = self.large.rig.ask(requests);
+        let none = Answer::Refused(Refusal::NoItem);
+        assert_eq!(replies.iter().map(answer).find(|it| **it != none), None);
+        self.large
+            .rig
+            .check("take past all channels", Sliced, count);
+        let workers = self.open("wait for an item", Point, |_| take(oldest, LONG_MS));
+        self.large.rig.replies_to(&workers);
+        let held = self.ask("take a permit", |n| limited(&format!("tenant={n}u64"), 0));
+        self.ask("release a permit beside workers", |n| {
+            Ask::release(proof(&held[n]))
+        });
+        self.ask("push to workers", |n| {
+            push("jobs", &format!("host=\"{count}\", n={n}u32"))
+        });
+        let taken = self.large.rig.replies_to(&workers);
+        self.ask("done in a large queue", |n| Ask::Complete {
             proof: proof(&taken[n]),
         });
     }
