@@ -447,8 +447,9 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
         let is_disk_idle = self.syncer.is_idle() && self.superblock.is_idle();
         let halted = self.failed.is_some() && is_disk_idle;
         let leads = self.status.borrow().leading.is_some();
-        let is_done = (!leads || self.stays) && !self.callers.are_owed();
-        let leaves = |until| is_done || clock::now() >= until;
+        // It visits the open requests, so only a server that is leaving asks.
+        let is_done = || (!leads || self.stays) && !self.callers.are_owed();
+        let leaves = |until| clock::now() >= until || is_done();
         halted || self.leaving.is_some_and(leaves)
     }
 }
