@@ -62,6 +62,8 @@ mod tickets;
 mod users;
 
 pub(super) use grants::Grants;
+#[cfg(test)]
+pub(super) use items::RELIST_VISITS;
 pub(super) use items::{
     Channel, ChannelGroup, Cursor, Items, KindBits, KindId, Marks, Reopening, Room, Scope, Turn,
     Verdicts, Walk, WorkQueue, WorkerKind, WorkerKinds,

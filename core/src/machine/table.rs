@@ -123,6 +123,11 @@ impl<T: Clone> Table<T> {
         self.visits.get()
     }
 
+    /// Counts the visits to an index of the records that has no counter of its own.
+    pub(super) fn count_visits(&self, visits: usize) {
+        self.visits.add(visits);
+    }
+
     /// Returns the record if it exists. For a `Ref` that may be outdated.
     pub(super) fn peek(&self, at: Ref<T>) -> Option<&T> {
         self.visits.add(1);

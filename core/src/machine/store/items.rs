@@ -32,6 +32,9 @@ pub(in crate::machine) use groups::{ChannelGroup, Reopening, Room, Scope};
 pub(in crate::machine) use ready::Walk;
 pub(in crate::machine) use verdicts::{KindBits, KindId, Verdicts, WorkerKind, WorkerKinds};
 
+/// The nodes of search trees that are visited when a channel moves among the ready ones, in a large queue.
+pub(in crate::machine) const RELIST_VISITS: usize = 64;
+
 /// What searches know of a ready channel. Only its next item has marks.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(in crate::machine) struct Marks {
@@ -350,6 +353,7 @@ impl Items {
 
     /// Moves a channel among the ready ones, after its next item has changed.
     fn relist(&mut self, at: Ref<Channel>, before: Option<&NextItem>, after: Option<&NextItem>) {
+        self.channels.count_visits(RELIST_VISITS);
         let channel = self.channels.at(at);
         let (hash, queue) = (
             hash64(channel.key.as_bytes()),

@@ -46,8 +46,14 @@ impl Node {
         below.fold(self.own.clone(), |all, it| all.join(&it.of_subtree))
     }
 
+    /// Returns whether the summary has changed. If not, those above it are still correct.
+    fn update_summary(&mut self) -> bool {
+        let summary = self.summary();
+        core::mem::replace(&mut self.of_subtree, summary) != self.of_subtree
+    }
+
     fn summarized(mut self: Box<Self>) -> Tree {
-        self.of_subtree = self.summary();
+        self.update_summary();
         Some(self)
     }
 }
@@ -82,28 +88,26 @@ fn merge(before: Tree, after: Tree) -> Tree {
     }
 }
 
-fn insert(tree: Tree, mut new: Box<Node>) -> Tree {
-    match tree {
-        Some(mut node) if node.weight >= new.weight => {
-            let side = node.side_of(new.rank);
-            *side = insert(side.take(), new);
-            node.summarized()
-        }
-        lighter => {
-            (new.before, new.after) = split(lighter, new.rank);
-            new.summarized()
-        }
+/// Returns whether the summary of the tree may have changed.
+fn insert(tree: &mut Tree, mut new: Box<Node>) -> bool {
+    if let Some(node) = tree.as_mut().filter(|node| node.weight >= new.weight) {
+        return insert(node.side_of(new.rank), new) && node.update_summary();
     }
+    (new.before, new.after) = split(tree.take(), new.rank);
+    *tree = new.summarized();
+    true
 }
 
-fn remove(tree: Tree, rank: Rank) -> Tree {
-    let mut node = tree?;
-    if node.rank == rank {
-        return merge(node.before.take(), node.after.take());
+/// Returns whether the summary of the tree may have changed.
+fn remove(tree: &mut Tree, rank: Rank) -> bool {
+    let Some(node) = tree else {
+        return false;
+    };
+    if node.rank != rank {
+        return remove(node.side_of(rank), rank) && node.update_summary();
     }
-    let side = node.side_of(rank);
-    *side = remove(side.take(), rank);
-    node.summarized()
+    *tree = merge(node.before.take(), node.after.take());
+    true
 }
 
 fn first(tree: &Tree, from: Bound<Rank>, kind: Option<KindId>) -> Option<&Node> {
@@ -132,11 +136,11 @@ impl Ranked {
             before: None,
             after: None,
         };
-        self.0 = insert(self.0.take(), Box::new(new));
+        insert(&mut self.0, Box::new(new));
     }
 
     pub(super) fn remove(&mut self, rank: Rank) {
-        self.0 = remove(self.0.take(), rank);
+        remove(&mut self.0, rank);
     }
 
     /// The channels from a rank on, without those that this kind of worker has rejected.

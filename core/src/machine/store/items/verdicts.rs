@@ -11,7 +11,7 @@ use crate::limits::WORKER_KINDS_KEPT;
 use crate::machine::audit::{Checked, must};
 use crate::machine::key::Key;
 use crate::machine::work_queue::Take;
-use alloc::boxed::Box;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 const WORD_BITS: usize = 64;
@@ -29,12 +29,13 @@ pub(in crate::machine) struct KindId {
 
 /// The verdicts on one channel, or a summary of several: the number of the newest kind by which all were
 /// judged, and the kinds that accept any. Most channels are never judged, and need no memory for it.
+/// An item, its nodes in the search trees and their summaries share one copy where they are equal.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(in crate::machine) struct Verdicts(Option<Box<(u64, KindBits)>>);
+pub(in crate::machine) struct Verdicts(Option<Arc<(u64, KindBits)>>);
 
 impl Verdicts {
     pub(crate) fn new(newest: u64, accepting: KindBits) -> Self {
-        Self((newest > 0).then(|| Box::new((newest, accepting))))
+        Self((newest > 0).then(|| Arc::new((newest, accepting))))
     }
 
     /// The arguments of [`Self::new`].
@@ -56,13 +57,17 @@ impl Verdicts {
 
     /// The summary of both.
     pub(super) fn join(self, other: &Self) -> Self {
-        let both = self.0.zip(other.0.as_deref());
-        Self(both.map(|(mut own, (newest, accepting))| {
-            own.0 = own.0.min(*newest);
-            let words = own.1.iter_mut().zip(accepting);
-            words.for_each(|(word, other)| *word |= other);
-            own
-        }))
+        let ((own_newest, mut accepting), (newest, others)) = (self.numbers(), other.numbers());
+        let words = accepting.iter_mut().zip(others);
+        words.for_each(|(word, other)| *word |= other);
+        let both = (own_newest.min(newest), accepting);
+        if both == self.numbers() {
+            self
+        } else if both == other.numbers() {
+            other.clone()
+        } else {
+            Self::new(both.0, both.1)
+        }
     }
 }
 

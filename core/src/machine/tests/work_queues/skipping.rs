@@ -3,13 +3,14 @@
 use super::workers::job;
 use super::*;
 use crate::limits::{CLAIM_LIMITS_MAX, SEARCH_STEPS_MAX, SELECTORS_MAX, WORKER_KINDS_KEPT};
+use crate::machine::store::RELIST_VISITS;
 use core::ops::Range;
 
 mod budgets;
 
 const OUTDATED: Answer = Answer::Refused(Refusal::Outdated);
 /// The most visits to records in an entry that searches.
-const ENTRY_VISITS_MAX: u64 = 40 * SEARCH_STEPS_MAX as u64;
+const ENTRY_VISITS_MAX: u64 = (40 + RELIST_VISITS as u64) * SEARCH_STEPS_MAX as u64;
 
 fn channel_of(text: &str) -> Key {
     Key::channel("q", Some(&pairs(text))).unwrap()
