@@ -112,7 +112,7 @@ impl Native {
     ///
     /// The connection is broken.
     pub fn say(&mut self, id: RequestId, client: &Client, ask: &Ask) -> io::Result<()> {
-        self.say_all([(id, client, ask)])
+        self.send_all([(id, client, ask)])
     }
 
     /// Sends requests in one write, without waiting for the answers.
@@ -120,7 +120,7 @@ impl Native {
     /// # Errors
     ///
     /// The connection is broken.
-    pub fn say_all<'a>(
+    pub fn send_all<'a>(
         &mut self,
         requests: impl IntoIterator<Item = (RequestId, &'a Client, &'a Ask)>,
     ) -> io::Result<()> {

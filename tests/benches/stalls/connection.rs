@@ -100,7 +100,7 @@ impl Connection {
         let parts = requests
             .iter()
             .map(|(id, (client, ask))| (*id, client, ask));
-        self.native.say_all(parts).expect("it reads");
+        self.native.send_all(parts).expect("it reads");
         requests
     }
 
