@@ -20,7 +20,7 @@ use tenure_rt::duplex::{self, OutputLimits, ReadEnd, WriteEnd};
 use tenure_rt::net::{Incoming, Listener};
 use tenure_rt::sync::watch;
 use tenure_rt::tls::{PeerIdentity, User};
-use tenure_rt::{clock, lock, select, spawn};
+use tenure_rt::{clock, lock, select, spawn, yield_now};
 
 /// Limits for answers that a client has not read. Above `deaf_above_bytes` the server reads no more
 /// requests until the client reads. A client that reaches `output_bytes_max` has thousands of open
@@ -31,6 +31,9 @@ const LIMITS: OutputLimits = OutputLimits {
 };
 /// While more bytes of answers than this are unsent, the queries of a connection wait.
 const CONGESTED_ABOVE_BYTES: usize = 256 << 10;
+/// After a read of so many bytes, the node and other connections get their turn. Otherwise a client
+/// with a full socket would keep the thread for megabytes.
+const TURN_BYTES: usize = 8 << 10;
 /// How long a client at a port with TLS may take to authenticate.
 const PROOF_PATIENCE: Duration = Duration::from_secs(10);
 /// How long a client that sent invalid data may take to read the error.
@@ -132,6 +135,19 @@ struct NativeConnection {
 }
 
 impl NativeConnection {
+    /// Passes requests to the node, and refuses those for which it has no room.
+    fn submit(&self, asked: impl Iterator<Item = Asked>, from: IpAddr, conn: &tenure_host::Conn) {
+        let arrived = self.arrivals.earliest();
+        for Asked { number, request } in asked {
+            let mut request = named(request, from);
+            request.timing.arrived = Some(arrived);
+            if conn.request(number, request).is_err() {
+                self.reply(number, &Reply::Failed(Failure::Busy));
+            }
+        }
+        self.writer.flush();
+    }
+
     fn reply(&self, request: u64, reply: &Reply) {
         let mut connection = lock(&self.connection);
         let answer = |out: &mut BytesMut| {
@@ -261,19 +277,14 @@ async fn read(
         if !shared.writer.say(take) {
             return Err(io::Error::from(io::ErrorKind::ConnectionAborted).into());
         }
-        let arrived = shared.arrivals.earliest();
-        for Asked { number, request } in asked.drain(..) {
-            let mut request = named(request, from);
-            request.timing.arrived = Some(arrived);
-            if conn.request(number, request).is_err() {
-                shared.reply(number, &Reply::Failed(Failure::Busy));
-            }
-        }
-        shared.writer.flush();
+        shared.submit(asked.drain(..), from, conn);
         if is_tls && read.is_err() {
             return Err(CloseReason::Tls);
         }
         read?;
+        if count >= TURN_BYTES {
+            yield_now().await;
+        }
     }
 }
 

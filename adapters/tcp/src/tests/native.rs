@@ -26,8 +26,15 @@ use tenure_rt::{clock, spawn};
 /// The only API key that the script accepts.
 const API_KEY: &str = "tnr_good";
 
-/// A node that answers only `Servers` and `Me`. It records which connections closed.
-struct Script(Arc<Mutex<Vec<u64>>>);
+/// A node that answers only `Servers` and `Me`.
+#[derive(Clone, Default)]
+struct Script {
+    /// The requests whose callers have gone.
+    gone: Arc<Mutex<Vec<u64>>>,
+    /// The number of other requests in each round.
+    rounds: Arc<Mutex<Vec<usize>>>,
+    in_round: usize,
+}
 
 impl Steps for Script {
     fn step(&mut self, _: HostTime, input: Input, out: &mut Vec<Output>) {
@@ -55,9 +62,11 @@ impl Steps for Script {
                 out.push(Output::Reply { tag, reply });
             }
             Input::Gone { tag, .. } => {
-                let mut gone = self.0.lock().expect("no test panics in it");
+                let mut gone = self.gone.lock().expect("no test panics in it");
                 gone.push(tag.request);
             }
+            Input::Request { .. } => self.in_round += 1,
+            Input::Flush => tenure_rt::lock(&self.rounds).push(std::mem::take(&mut self.in_round)),
             _ => {}
         }
     }
@@ -76,7 +85,7 @@ impl Peers for Alone {
 
 struct Server {
     address: String,
-    gone: Arc<Mutex<Vec<u64>>>,
+    node: Script,
 }
 
 async fn start() -> Server {
@@ -93,11 +102,11 @@ async fn serve((listener, address): (Listener, String), patience: Duration) -> S
         ..Member::default()
     };
     let config = Config::new(ClusterId([1; 16]), me, vec![member]).expect("it is right");
-    let gone = Arc::<Mutex<Vec<u64>>>::default();
+    let node = Script::default();
     let (sender, inbox) = NodeSender::new();
     let sync = SyncMode::Inline;
     let host = Host::new(
-        Script(Arc::clone(&gone)),
+        node.clone(),
         NoLog,
         Alone,
         inbox,
@@ -114,7 +123,7 @@ async fn serve((listener, address): (Listener, String), patience: Duration) -> S
         (sender, ConnectionLimit::of_one(8)),
         patience,
     )));
-    Server { address, gone }
+    Server { address, node }
 }
 
 struct Connection {
@@ -220,7 +229,14 @@ fn the_node_hears_that_a_client_went_away() {
             .await;
         assert_eq!(connection.heard().await.id, RequestId::new(2));
         drop(connection);
-        let gone = || server.gone.lock().expect("no test panics in it").clone();
+        let gone = || {
+            server
+                .node
+                .gone
+                .lock()
+                .expect("no test panics in it")
+                .clone()
+        };
         let limit = Duration::from_secs(20);
         let seen = clock::timeout(limit, async {
             while gone().is_empty() {
@@ -331,5 +347,22 @@ fn a_connection_ends_at_once_with_the_certificate_of_its_client() {
             operator.heard().await.message,
             ServerMessage::Servers { .. }
         ));
+    });
+}
+
+#[test]
+fn a_client_with_a_full_socket_lets_the_node_run() {
+    test(async {
+        let server = start().await;
+        let mut client = Connection::new(&server).await;
+        let key = Key::from_text(&format!("{{a=\"{}\"}}", "x".repeat(4_000))).expect("it is a key");
+        let inspect = |id| (id, Ask::Read(Query::Inspect { key: key.clone() }));
+        let asks = (1..=200).map(inspect).chain([(201, Ask::Servers)]);
+        client.ask(&asks.collect::<Vec<_>>()).await;
+        assert_eq!(client.heard().await.id, RequestId::new(201));
+        let rounds = tenure_rt::lock(&server.node.rounds);
+        assert_eq!(rounds.iter().sum::<usize>(), 200);
+        // A read has about eight of them.
+        assert!(rounds.iter().all(|requests| *requests < 40), "{rounds:?}");
     });
 }
