@@ -5,6 +5,8 @@ use core::task::Poll;
 
 /// The work of finding a record, in an index or from the one before it.
 const RECORD_WORK: usize = 4;
+/// The further work of a record that a long search passes, which is rarely in the processor's cache.
+const PASSED_WORK: usize = 24;
 /// The work of building and sending a row, without its texts.
 const ROW_WORK: usize = 16;
 
@@ -50,6 +52,12 @@ impl ReadBudget {
     /// Counts a step to a record.
     pub(crate) const fn count_record(&mut self) {
         self.count(RECORD_WORK);
+    }
+
+    /// Counts a record that does not go straight to the page. Rows of the page are charged when it is
+    /// built, so that a full page of an index needs only one slice.
+    pub(crate) const fn count_passed(&mut self) {
+        self.count(PASSED_WORK);
     }
 
     /// Counts that these bytes are read several times, such as once for each term of a selector.

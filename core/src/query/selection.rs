@@ -116,6 +116,9 @@ impl<N: Default> Selection<N> {
                     break;
                 }
             }
+            if is_selected != Poll::Ready(true) || !list.is_in_index_order() {
+                budget.count_passed();
+            }
             if is_selected.is_ready() {
                 last = Some(row);
             }
