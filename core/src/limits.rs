@@ -258,6 +258,9 @@ pub const SESSIONS_MAX: usize = 1 << 20;
 /// Keys that one entry may take from expired holders or give to waiters. From level 3 on, its commands
 /// may cause as many again. The next entries do the rest (rule 42).
 pub const EXPIRY_BATCH_MAX: usize = 256;
+/// From level 3 on, an entry ends or serves only so many keys before its commands, and one more for
+/// each command. So a backlog delays a few commands little, and still keeps up with many.
+pub const EXPIRY_BATCH_MIN: usize = 96;
 /// Keys of expired holders and waiting claims that one entry removes in addition, because they
 /// block its commands; from level 3 on, [`EXPIRY_BATCH_MAX`]. Commands that are blocked by more are
 /// proposed again (rule 42).

@@ -475,7 +475,7 @@ impl Machine {
             EntryKind::Stop => self.turn_epoch(slot, entry, clock),
         }
         self.stamp = clock;
-        self.work_before_commands(slot, events);
+        self.work_before_commands(slot, later.len(), events);
         for (origin, header) in later.drain(..) {
             let command_id = header.command_id;
             let answer = match header.decode() {

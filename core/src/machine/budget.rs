@@ -45,6 +45,10 @@ impl WorkBudget {
         }
     }
 
+    pub(super) fn limit_keys(&mut self, most: usize) {
+        self.keys = self.keys.min(most);
+    }
+
     /// An equal part of what is left for each of `turns`, rounded up.
     pub(super) const fn share(self, turns: usize) -> Share {
         Share {

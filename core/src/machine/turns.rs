@@ -4,6 +4,7 @@ use super::answer::Event;
 use super::level::Level;
 use super::{Machine, u64_of};
 use crate::ids::{Slot, ZoneId};
+use crate::limits::EXPIRY_BATCH_MIN;
 use alloc::vec::Vec;
 
 /// 2^32 divided by the golden ratio. Its multiples are spread evenly, however few of them are taken
@@ -26,12 +27,18 @@ fn first_turn(slot: Slot, turns: usize) -> usize {
 
 impl Machine {
     /// Does the work that comes before the commands of the entry in `slot`, and sets their budget.
-    pub(super) fn work_before_commands(&mut self, slot: Slot, events: &mut Vec<Event>) {
+    pub(super) fn work_before_commands(
+        &mut self,
+        slot: Slot,
+        commands: usize,
+        events: &mut Vec<Event>,
+    ) {
         self.make_room();
         if self.level < Level::SENDER_TIME {
             self.work_off(events);
             self.expire(None, events);
         } else {
+            self.budget.limit_keys(EXPIRY_BATCH_MIN + commands);
             self.take_turns(slot, events);
             // Otherwise the backlog of one zone would defer what the commands of all others cause.
             self.make_room();

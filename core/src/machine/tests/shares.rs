@@ -1,7 +1,7 @@
 //! Zones, expiry and left-over work share the budget of an entry (rule 42).
 
 use super::*;
-use crate::limits::EXPIRY_BATCH_MAX;
+use crate::limits::{EXPIRY_BATCH_MAX, EXPIRY_BATCH_MIN};
 use alloc::format;
 
 /// The locks of a backlog that takes 8 entries at least.
@@ -81,7 +81,20 @@ fn a_backlog_gets_all_that_others_leave() {
     lease_with_waiter(&mut world, 0);
     world.zone = 1;
     leases_end(&mut world);
-    assert_eq!(world.pass(10_001).len(), EXPIRY_BATCH_MAX);
+    assert_eq!(world.pass(10_001).len(), EXPIRY_BATCH_MIN);
+}
+
+#[test]
+fn expiry_keeps_up_with_the_commands_of_an_entry() {
+    let mut world = World::new();
+    leases_end(&mut world);
+    world.pass(10_001);
+    for (commands, ended) in [(10, EXPIRY_BATCH_MIN + 10), (256, EXPIRY_BATCH_MAX)] {
+        let before = world.machine.grants_len();
+        let claim = |nth| (Client::None, lease(&format!("new/{commands}/{nth}")));
+        world.batch(&(0..commands).map(claim).collect::<Vec<_>>());
+        assert_eq!(world.machine.grants_len(), before + commands - ended);
+    }
 }
 
 #[test]

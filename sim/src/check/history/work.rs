@@ -7,10 +7,11 @@ use crate::load::ZONE;
 use crate::marks::{Mark, Marks};
 use std::time::Duration;
 use tenure_core::config::Reach;
-use tenure_core::limits::EXPIRY_BATCH_MAX;
+use tenure_core::limits::{EXPIRY_BATCH_MAX, EXPIRY_BATCH_MIN};
 use tenure_core::machine::answer::{Answer, Event, Refusal};
 use tenure_core::machine::command::{Command, Operation};
 use tenure_core::machine::key::KeyKind;
+use tenure_core::machine::level::Level;
 use tenure_core::query::{self, ItemQuery, ItemView, LimitQuery, Paging};
 
 /// At the end of a run workers report at once. An older grant is left from before, and may rightly
@@ -28,11 +29,15 @@ pub(super) fn is_work(command: &Command) -> bool {
 impl History {
     /// How many more keys an entry could have ended, if its events used so many. Counters and items
     /// use room without an event, which matters only if entries have little.
-    pub(super) const fn room_after(&self, spent: usize) -> usize {
+    pub(super) fn room_after(&self, spent: usize) -> usize {
         if self.has_work && self.limits.expiry_batch < EXPIRY_BATCH_MAX {
             return 0;
         }
-        self.limits.expiry_batch.saturating_sub(spent)
+        let batch = match self.machine.level() >= Level::SENDER_TIME {
+            true => self.limits.expiry_batch.min(EXPIRY_BATCH_MIN),
+            false => self.limits.expiry_batch,
+        };
+        batch.saturating_sub(spent)
     }
 
     /// The first answer to a command. Returns whether it is about a limit or an item.
