@@ -79,7 +79,7 @@ impl Node {
                 let place = place.filter(|_| !self.hides((identity, zone), *ticket));
                 Reply::Position { place, slot, stamp }
             }
-            Query::Explain(command) => self.foresee(command, reader, budget),
+            Query::Explain(command) => self.dry_run_reply(command, reader, budget),
             Query::Sessions(query) => {
                 let page = ready!(reader.sessions(query, progress, budget));
                 Reply::Sessions { page, slot }
@@ -164,7 +164,12 @@ impl Node {
         }
     }
 
-    fn foresee(&self, command: &Command, reader: Reader<'_>, budget: &mut ReadBudget) -> Reply {
+    fn dry_run_reply(
+        &self,
+        command: &Command,
+        reader: Reader<'_>,
+        budget: &mut ReadBudget,
+    ) -> Reply {
         if matches!(command.operation, Operation::Configure(_)) {
             budget.count(CONFIG_WORK);
         }
