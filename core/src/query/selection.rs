@@ -5,7 +5,8 @@
 //! builds all rows at once, so they show one state. A row that is selected all the time is never
 //! missed. If the list has the order of the index, the search ends when the page is full.
 
-use super::{PAGE_BYTES, RowPage, page};
+use super::{PAGE_BYTES, Paging, RowPage, page};
+use crate::limits::PAGE_MAX;
 use crate::machine::ReadBudget;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -24,14 +25,26 @@ pub(super) trait List {
     type Row;
     type View;
 
+    /// The limit and the order, if the query has them in this form.
+    fn paging(&self) -> Option<&Paging> {
+        None
+    }
+
     /// The most rows on the page.
-    fn limit(&self) -> usize;
+    fn limit(&self) -> usize {
+        let limit = self.paging().map_or(PAGE_MAX, |paging| paging.limit);
+        limit.clamp(1, PAGE_MAX)
+    }
 
     /// Whether the list has the order of its index.
-    fn is_in_index_order(&self) -> bool;
+    fn is_in_index_order(&self) -> bool {
+        self.paging().is_none_or(|paging| paging.order.is_of_keys())
+    }
 
-    /// The rank after which the page begins.
-    fn start(&self) -> Option<Rank>;
+    /// The rank after which the page begins, unless [`Self::rows`] always begins there.
+    fn start(&self) -> Option<Rank> {
+        None
+    }
 
     /// The rows that may be on the page, in the order of the index, after the one that was `visited`.
     fn rows(&self, visited: Option<&Self::Name>) -> impl Iterator<Item = Self::Row> + use<Self>;

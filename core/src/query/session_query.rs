@@ -216,14 +216,6 @@ impl<'a> List for Sessions<'a> {
         self.query.limit.min(PAGE_MAX)
     }
 
-    fn is_in_index_order(&self) -> bool {
-        true
-    }
-
-    fn start(&self) -> Option<Rank> {
-        None
-    }
-
     fn rows(&self, visited: Option<&SessionId>) -> impl Iterator<Item = SessionId> + use<'a> {
         let after = visited.copied().unwrap_or(self.query.after);
         self.reader.machine.sessions_after(self.reader.zone, after)
@@ -289,14 +281,6 @@ impl<'a> List for Tickets<'a> {
 
     fn limit(&self) -> usize {
         self.query.limit.min(PAGE_MAX)
-    }
-
-    fn is_in_index_order(&self) -> bool {
-        true
-    }
-
-    fn start(&self) -> Option<Rank> {
-        None
     }
 
     fn rows(&self, visited: Option<&u64>) -> impl Iterator<Item = TicketId> + use<'a> {

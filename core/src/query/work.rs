@@ -98,10 +98,6 @@ impl Paging {
     fn indexed_after(&self) -> Option<&Key> {
         self.after.as_ref().filter(|_| self.order.is_of_keys())
     }
-
-    fn size(&self) -> usize {
-        self.limit.clamp(1, PAGE_MAX)
-    }
 }
 
 /// Lists the limits of a zone. A reader who may not see all locks sees no holders.
@@ -200,12 +196,8 @@ impl<'a> List for Limits<'a> {
     type Row = &'a Limit;
     type View = LimitView;
 
-    fn limit(&self) -> usize {
-        self.query.paging.size()
-    }
-
-    fn is_in_index_order(&self) -> bool {
-        self.query.paging.order.is_of_keys()
+    fn paging(&self) -> Option<&Paging> {
+        Some(&self.query.paging)
     }
 
     fn start(&self) -> Option<Rank> {
@@ -286,12 +278,8 @@ impl<'a> List for Items<'a> {
     type Row = &'a Item;
     type View = ItemView;
 
-    fn limit(&self) -> usize {
-        self.query.paging.size()
-    }
-
-    fn is_in_index_order(&self) -> bool {
-        self.query.paging.order.is_of_keys()
+    fn paging(&self) -> Option<&Paging> {
+        Some(&self.query.paging)
     }
 
     fn start(&self) -> Option<Rank> {
@@ -356,12 +344,8 @@ impl<'a> List for Queues<'a> {
     type Row = Key;
     type View = QueueView;
 
-    fn limit(&self) -> usize {
-        self.paging.size()
-    }
-
-    fn is_in_index_order(&self) -> bool {
-        self.paging.order.is_of_keys()
+    fn paging(&self) -> Option<&Paging> {
+        Some(self.paging)
     }
 
     fn start(&self) -> Option<Rank> {
