@@ -36,14 +36,14 @@ impl SlowSyncDetector {
         // The first few decide at once, so that a slow disk does not delay 128 groups.
         let due = self.next.is_multiple_of(32) || self.durations.len() <= 4;
         if due {
-            self.judge();
+            self.update_is_slow();
         }
         // A single sync is enough if the node has waited for it as long as it may.
         self.is_slow |= duration >= SYNC_BLOCKS_MAX;
     }
 
     /// Uses the 99th percentile: two of 128 syncs may be slow, which is normal on a busy machine.
-    fn judge(&mut self) {
+    fn update_is_slow(&mut self) {
         let mut sorted = self.durations.clone();
         sorted.sort_unstable();
         let place = (sorted.len() * 99).div_ceil(100).saturating_sub(1);
