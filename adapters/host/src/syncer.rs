@@ -118,3 +118,29 @@ fn timed(group: impl Group) -> io::Result<Duration> {
     group.sync()?;
     Ok(clock::now().since(begin))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{Duration, SyncMode, Syncer, clock};
+    use crate::tests::test;
+    use crate::{DiskJob, Metrics};
+    use std::io;
+    use std::sync::mpsc::channel;
+
+    #[test]
+    fn the_metric_shows_a_sync_that_has_not_ended() {
+        test(async {
+            let (syncs, hour) = (Metrics::default().syncs, Duration::from_secs(3600));
+            let mut syncer = Syncer::new(SyncMode::Thread, syncs.clone());
+            let (end, gate) = channel();
+            let group: DiskJob<()> = Box::new(move || gate.recv().map_err(io::Error::other));
+            syncer.begin(group, None).expect("a thread starts");
+            let shown = syncs.shown(clock::now().plus(hour));
+            end.send(()).expect("the sync waits");
+            assert!(shown >= hour);
+            syncer.ended().await;
+            assert!(matches!(syncer.take_done(), Some(Ok(None))));
+            assert!(syncs.shown(clock::now().plus(hour)) < hour);
+        });
+    }
+}

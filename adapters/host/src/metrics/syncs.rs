@@ -40,6 +40,12 @@ impl Syncs {
         self.recent.on_begun(clock::now());
     }
 
+    /// The value that a scrape at `now` would show.
+    #[cfg(test)]
+    pub(crate) fn shown(&self, now: HostTime) -> Duration {
+        self.recent.shown(now)
+    }
+
     /// Records the duration of a sync.
     pub(crate) fn observe(&self, took: Duration) {
         self.times.observe(took.as_secs_f64());
