@@ -1,9 +1,13 @@
 //! A queue in which no zone waits behind the flood of another, and no renewal behind other commands
-//! (rule 52).
+//! (rule 52), and the rule by which they share its room.
 
 use crate::ids::ZoneId;
 use alloc::collections::{BTreeMap, VecDeque};
 use core::ops::Bound::{Excluded, Included};
+
+mod room;
+
+pub use room::{LaneCounts, has_room, with_reserve};
 
 /// The items that keep their order among each other.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
@@ -70,6 +74,11 @@ impl<T> FairQueue<T> {
     /// Whether there is no item.
     pub const fn is_empty(&self) -> bool {
         self.len == 0
+    }
+
+    /// The number of items in a lane.
+    pub fn len_of(&self, lane: Lane) -> usize {
+        self.lanes.get(&lane).map_or(0, VecDeque::len)
     }
 
     /// Adds an item to the end of its lane.

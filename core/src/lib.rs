@@ -7,7 +7,7 @@
 //! | room        | holds                                                | knows nothing of      |
 //! |-------------|------------------------------------------------------|-----------------------|
 //! | [`ids`] [`time`] [`limits`] [`rng`] [`hash`] | the shared basic types | everything            |
-//! | [`fair_queue`] | the order in which zones and renewals take turns  | what waits            |
+//! | [`fair_queue`] | how zones and renewals take turns and share room  | what waits            |
 //! | [`values`]  | what people write: addresses, times, numbers         | where it is written   |
 //! | [`token`]   | what proves a grant: a secret, and perhaps a key     | holders and locks     |
 //! | [`config`]  | the cluster as data                                  | consensus             |

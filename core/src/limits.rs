@@ -1,6 +1,7 @@
 //! The limits of a cluster, its log and its locks. When one is reached, the request gets an answer
 //! that says so. The limits of one connection are in `wire::client`.
 
+use crate::fair_queue::with_reserve;
 use core::time::Duration;
 
 /// Members of a cluster, including those that do not vote.
@@ -373,9 +374,9 @@ const _: () = {
             < COMMAND_BYTES_MAX
     );
     assert!(ITEM_BYTES_MAX + PAIRS_BYTES_MAX + PRINCIPAL_BYTES_MAX < COMMAND_BYTES_MAX);
-    assert!(PENDING_MAX < COMMAND_ID_WINDOW);
+    assert!(with_reserve(PENDING_MAX) < COMMAND_ID_WINDOW);
     // Commands overtake each other in the leader's queue.
-    assert!(3 * PROPOSALS_MAX < COMMAND_ID_WINDOW);
+    assert!(3 * with_reserve(PROPOSALS_MAX) < COMMAND_ID_WINDOW);
     // A request can take effect only while its key is remembered.
     assert!(
         KEY_RETRY_MAX.as_nanos() + REQUEST_PATIENCE.as_nanos()

@@ -135,7 +135,7 @@ pub struct Limits {
 }
 
 /// Lengths of the queues that a server keeps for its own callers. When one is full, callers get
-/// [`Failure::Busy`].
+/// [`Failure::Busy`]. Commands and waiters have a [reserve](crate::fair_queue::has_room) beyond that.
 #[derive(Clone, Copy, Debug)]
 pub struct Queues {
     /// Requests that wait for the log.

@@ -2,20 +2,22 @@
 
 use crate::host::HostError;
 use crate::metrics::RefusedConnections;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use tenure_core::fair_queue::{Lane, LaneCounts, with_reserve};
 use tenure_core::ids::{Boot, NodeId, Slot, Tag};
 use tenure_core::node::Secrets;
 use tenure_core::node::input::Request;
 use tenure_core::node::output::Reply;
 use tenure_core::replica::message::Message;
 use tenure_core::time::ClusterTime;
+use tenure_rt::lock;
 use tenure_rt::sync::{mpsc, oneshot};
 
 /// How many messages of peers can wait for the node. If the queue is full, the connection waits,
 /// and with it the peer.
 const PEER_QUEUE: usize = 512;
-/// How many requests can wait for the node. Callers of further requests get "busy".
+/// How many requests can wait for the node. Beyond that, those of a lane with many get "busy".
 const CALLER_QUEUE: usize = 8192;
 
 /// Receives the replies to the requests of one connection. It is called on the node's thread and
@@ -64,8 +66,8 @@ pub(crate) enum FromPeer {
 pub(crate) enum FromCaller {
     /// A new connection.
     Open(u64, Box<dyn Replies>),
-    /// A request.
-    Request(Tag, Request),
+    /// A request, and its place unless it has waited for room.
+    Request(Tag, Request, Option<QueuePlace>),
     /// The caller does not wait for the answer any more.
     Gone { tag: Tag, returns: bool },
     /// The connection has caught up with its replies.
@@ -76,6 +78,31 @@ pub(crate) enum FromCaller {
     Secrets(Secrets, Vec<String>),
     /// Asks how many grants and sessions are older than a moment.
     Age(Option<LogInstant>, oneshot::Sender<Age>),
+}
+
+/// Counts a request for its lane, until the host has taken it from the queue.
+pub(crate) struct QueuePlace {
+    lanes: Arc<Mutex<LaneCounts>>,
+    lane: Lane,
+}
+
+impl QueuePlace {
+    fn take(lanes: &Arc<Mutex<LaneCounts>>, lane: Lane) -> Result<Self, Full> {
+        let mut counts = lock(lanes);
+        if !counts.has_room(lane, CALLER_QUEUE) {
+            return Err(Full);
+        }
+        counts.add(lane);
+        drop(counts);
+        let lanes = Arc::clone(lanes);
+        Ok(Self { lanes, lane })
+    }
+}
+
+impl Drop for QueuePlace {
+    fn drop(&mut self) {
+        lock(&self.lanes).remove(self.lane);
+    }
 }
 
 /// A position in the log, and the cluster's time there.
@@ -102,6 +129,7 @@ pub struct Inbox {
 pub struct NodeSender {
     peers: mpsc::Sender<FromPeer>,
     callers: mpsc::Sender<FromCaller>,
+    lanes: Arc<Mutex<LaneCounts>>,
     conns: Arc<AtomicU64>,
     refused: RefusedConnections,
 }
@@ -110,10 +138,11 @@ impl NodeSender {
     /// Makes a sender, and the inbox of its host.
     pub fn new() -> (Self, Inbox) {
         let (peers, from_peers) = mpsc::channel(PEER_QUEUE);
-        let (callers, from_callers) = mpsc::channel(CALLER_QUEUE);
+        let (callers, from_callers) = mpsc::channel(with_reserve(CALLER_QUEUE));
         let sender = Self {
             peers,
             callers,
+            lanes: Arc::default(),
             conns: Arc::default(),
             refused: RefusedConnections::new(),
         };
@@ -172,8 +201,8 @@ impl NodeSender {
     pub async fn open(&self, replies: Box<dyn Replies>) -> Result<Conn, Stopped> {
         let id = self.conns.fetch_add(1, Ordering::Relaxed);
         self.ask(FromCaller::Open(id, replies)).await?;
-        let callers = self.callers.clone();
-        Ok(Conn { id, callers })
+        let (callers, lanes) = (self.callers.clone(), Arc::clone(&self.lanes));
+        Ok(Conn { id, callers, lanes })
     }
 
     /// Computes tokens from these secrets, from the next request on. API keys are accepted if they
@@ -211,6 +240,7 @@ impl NodeSender {
 pub struct Conn {
     id: u64,
     callers: mpsc::Sender<FromCaller>,
+    lanes: Arc<Mutex<LaneCounts>>,
 }
 
 impl Conn {
@@ -221,13 +251,14 @@ impl Conn {
     ///
     /// The queue is full, or the server is stopping: answer "busy".
     pub fn request(&self, request: u64, what: Request) -> Result<(), Full> {
-        let request = FromCaller::Request(self.tag(request), what);
+        let place = QueuePlace::take(&self.lanes, what.lane())?;
+        let request = FromCaller::Request(self.tag(request), what, Some(place));
         self.callers.try_send(request).map_err(|_| Full)
     }
 
     /// Passes on a request, as [`Self::request`], and waits while the queue is full.
     pub async fn insist(&self, request: u64, what: Request) {
-        self.tell(FromCaller::Request(self.tag(request), what))
+        self.tell(FromCaller::Request(self.tag(request), what, None))
             .await;
     }
 

@@ -20,6 +20,21 @@ fn no_lane_waits_behind_the_flood_of_another() {
     }
 }
 
+#[test]
+fn floods_leave_room_for_a_quiet_lane() {
+    const MOST: usize = 1024;
+    for floods in [1, 2, 100] {
+        let mut counts = LaneCounts::default();
+        for number in (0..floods).cycle().take(2 * MOST) {
+            if counts.has_room(lane(number), MOST) {
+                counts.add(lane(number));
+            }
+        }
+        assert!((MOST..with_reserve(MOST)).contains(&counts.total()));
+        assert!(!counts.has_room(lane(0), MOST) && counts.has_room(lane(floods), MOST));
+    }
+}
+
 proptest! {
     #![proptest_config(crate::cases::cases(128))]
 

@@ -126,8 +126,7 @@ impl Node {
                 command: codec::encode_notice(notice),
                 trace: TraceId::default(),
             };
-            self.replica
-                .propose(alloc::vec![proposal], &mut self.effects);
+            self.replica.propose(alloc::vec![proposal]);
         }
     }
 

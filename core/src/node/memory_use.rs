@@ -2,6 +2,7 @@
 
 use super::earlier::OPEN_MAX;
 use super::{Load, Node};
+use crate::fair_queue::with_reserve;
 use crate::limits::{HELD_OUTPUTS_MAX, MEMBERS_MAX};
 use alloc::vec::Vec;
 
@@ -15,7 +16,7 @@ impl Node {
         let (queues, of) = (&self.limits.queues, Load::of);
         // Each accepted request may have to wait for its ticket. The server's own commands, such as
         // the end of a ticket whose caller disconnected, are never refused.
-        let both_max = queues.commands + queues.waiters;
+        let both_max = with_reserve(queues.commands) + with_reserve(queues.waiters);
         let backlog_max = queues.reads + queues.watches;
         let requests = self.disk_reads.requests();
         let mut loads = self.replica.load();

@@ -4,6 +4,7 @@
 use super::counted_map::CountedMap;
 use super::output::Failure;
 use super::{Node, Queues};
+use crate::fair_queue::Lane;
 use crate::ids::{Boot, NodeId, Tag, TicketId, ZoneId};
 use crate::limits::{COMMAND_ID_WINDOW, FORWARD_RETRY, REQUEST_PATIENCE};
 use crate::machine::codec;
@@ -16,12 +17,14 @@ use bytes::Bytes;
 use clients::ClientIndex;
 use core::ops::Bound;
 use core::time::Duration;
+use occupancy::Occupancy;
 
 pub(super) use ticket_waiters::{AbandonedTicket, TicketWaiters};
 pub(super) use waiting::{ProposedCommand, ReplyTo, comes_back};
 
 mod abandoned_commands;
 mod clients;
+mod occupancy;
 mod ticket_waiters;
 mod waiting;
 
@@ -50,6 +53,7 @@ pub(super) struct PendingCommands {
     left: CountedMap<u64, ProposedCommand>,
     by_tag: BTreeMap<Tag, u64>,
     clients: ClientIndex,
+    occupancy: Occupancy,
     tickets: CountedMap<TicketId, TicketWaiters>,
     tickets_by_tag: BTreeMap<Tag, TicketId>,
     /// The rights of the waiting callers from here on must be checked again.
@@ -92,8 +96,8 @@ impl PendingCommands {
         !self.by_tag.is_empty()
     }
 
-    pub(super) fn is_full(&self, queues: &Queues) -> bool {
-        self.commands.len() >= queues.commands || self.tickets_by_tag.len() >= queues.waiters
+    pub(super) fn has_room(&self, lane: Lane, operation: &Operation, queues: &Queues) -> bool {
+        self.occupancy.has_room(lane, operation, queues)
     }
 
     /// How many commands and callers its loops have visited.
@@ -128,6 +132,7 @@ impl PendingCommands {
         if let Some(tag) = caller.tag {
             self.by_tag.insert(tag, number);
         }
+        self.occupancy.add_command(&caller);
         let waiting = ProposedCommand {
             caller,
             command: codec::encode(command),
@@ -143,12 +148,18 @@ impl PendingCommands {
         proposal
     }
 
+    fn remove(&mut self, number: u64) -> Option<ProposedCommand> {
+        let waiting = self.commands.remove(&number)?;
+        self.occupancy.remove_command(&waiting.caller);
+        Some(waiting)
+    }
+
     /// The log answered a command. Returns the command if this start of this server proposed it.
     pub(super) fn answered(&mut self, command_id: CommandId) -> Option<ProposedCommand> {
         if command_id.node != self.me || command_id.boot != self.boot {
             return None;
         }
-        let wanted = self.commands.remove(&command_id.seq);
+        let wanted = self.remove(command_id.seq);
         let waiting = wanted.or_else(|| self.left.remove(&command_id.seq))?;
         if let Some(tag) = waiting.caller.tag {
             self.by_tag.remove(&tag);
@@ -171,7 +182,9 @@ impl PendingCommands {
         waiters
             .tags
             .insert(tag, (caller.client, caller.identity.clone()));
-        self.tickets_by_tag.insert(tag, ticket);
+        if self.tickets_by_tag.insert(tag, ticket).is_none() {
+            self.occupancy.add_waiter(caller.zone);
+        }
     }
 
     /// A later request for a ticket has lost its caller, but other callers wait for the ticket
@@ -192,6 +205,7 @@ impl PendingCommands {
         let waiters = self.tickets.remove(&ticket).unwrap_or_default();
         for tag in waiters.tags.keys() {
             self.tickets_by_tag.remove(tag);
+            self.occupancy.remove_waiter(waiters.zone);
             // A caller that leaves hears of this end instead.
             let report = self.by_tag.remove(tag);
             if let Some(waiting) = report.and_then(|seq| self.commands.get_mut(&seq)) {
@@ -229,6 +243,7 @@ impl PendingCommands {
         };
         let caller = waiters.tags.remove(&tag);
         let (zone, converts) = (waiters.zone, waiters.converts);
+        self.occupancy.remove_waiter(zone);
         if !waiters.tags.is_empty() {
             return;
         }
@@ -248,7 +263,7 @@ impl PendingCommands {
             waiting.caller.tag = None;
             waiting.caller.returns = returns;
             if waiting.was_never_appended() && !returns && waiting.caller.is_request {
-                self.commands.remove(&seq);
+                self.remove(seq);
             } else if !waiting.is_wanted() {
                 self.put_aside(seq..=seq);
             }
@@ -284,6 +299,7 @@ impl PendingCommands {
             let seq = *seq;
             let is_skipped = is_done(CommandId { node, boot, seq });
             if is_skipped {
+                self.occupancy.remove_command(&waiting.caller);
                 tags.extend(waiting.caller.tag);
                 let is_order = !waiting.caller.is_request;
                 orders.extend(is_order.then(|| waiting.command.clone()));
@@ -328,6 +344,19 @@ impl PendingCommands {
         let waiters: usize = self.tickets.values().map(|of| of.tags.len()).sum();
         if waiters != self.tickets_by_tag.len() {
             return Err("a ticket's waiter is not in the index");
+        }
+        let mut counted = Occupancy::default();
+        for waiting in (*self.commands).values() {
+            counted.add_command(&waiting.caller);
+        }
+        for waiters in (*self.tickets).values() {
+            waiters
+                .tags
+                .keys()
+                .for_each(|_| counted.add_waiter(waiters.zone));
+        }
+        if counted != self.occupancy {
+            return Err("the commands or waiters of a lane are miscounted");
         }
         Ok(())
     }
@@ -393,7 +422,11 @@ impl PendingCommands {
             // time after which the command is over.
             let is_of_session = waiting.caller.client.session().is_some();
             let is_done = is_over || is_of_session && waiting.until == ClusterTime::MAX;
-            !is_done || !waiting.caller.is_request
+            let is_removed = is_done && waiting.caller.is_request;
+            if is_removed {
+                self.occupancy.remove_command(&waiting.caller);
+            }
+            !is_removed
         });
         self.put_aside(..);
         failed.iter().for_each(|(tag, _)| self.let_go(*tag));
@@ -429,7 +462,7 @@ impl PendingCommands {
                 && waiting.caller.is_request
             {
                 let tag = waiting.caller.tag;
-                self.commands.remove(number);
+                self.remove(*number);
                 if let Some(tag) = tag {
                     self.by_tag.remove(&tag);
                     failed.push((tag, failure.clone()));
@@ -546,7 +579,7 @@ impl Node {
     fn propose_again(&mut self, mut again: Vec<Proposal>) {
         self.admit(self.config.me(), &mut again);
         if !again.is_empty() {
-            self.replica.propose(again, &mut self.effects);
+            self.replica.propose(again);
         }
     }
 }

@@ -8,6 +8,7 @@ use super::output::{Failure, Guessed, OperatorEvent, Reply};
 use super::pending::{ProposedCommand, ReplyTo};
 use super::rights::Rate;
 use crate::config::{Identity, Principal};
+use crate::fair_queue::Lane;
 use crate::ids::{Tag, TraceId, ZoneId};
 use crate::limits::REQUEST_PATIENCE;
 use crate::machine::codec;
@@ -83,7 +84,7 @@ impl Node {
         (request, user): (Request, Bytes),
         deadline: Deadline,
     ) -> Result<(), Stop> {
-        let arrived = self.arrival(&request);
+        let (arrived, lane) = (self.arrival(&request), request.lane());
         let Request { zone, ask, .. } = &request;
         let zone = *zone;
         if let Ask::Admin(Admin::HandOver { to }) = ask {
@@ -105,6 +106,7 @@ impl Node {
                 let caller = ReplyTo {
                     tag: Some(tag),
                     zone,
+                    lane,
                     client: client_of(&user, request.client),
                     identity,
                     to_check,
@@ -292,7 +294,8 @@ impl Node {
         arrived: HostTime,
     ) -> Result<(), Failure> {
         self.check_leader()?;
-        if self.pending.is_full(&self.limits.queues) {
+        let queues = &self.limits.queues;
+        if !self.pending.has_room(caller.lane, &operation, queues) {
             let leader = self.replica.leader();
             return Err(leader.map_or(Failure::NoQuorum, |_| Failure::Busy));
         }
@@ -308,8 +311,7 @@ impl Node {
         command.command_id = self.pending.next_command_id();
         command.validity = self.validity(&command, &caller, born);
         let proposal = self.pending.add(&command, caller, born, self.now);
-        self.replica
-            .propose(alloc::vec![proposal], &mut self.effects);
+        self.replica.propose(alloc::vec![proposal]);
     }
 
     fn validity(&self, command: &Command, caller: &ReplyTo, born: HostTime) -> Validity {
@@ -372,6 +374,7 @@ impl Node {
         let caller = ReplyTo {
             tag: None,
             zone,
+            lane: Lane::new(zone, false),
             client: Client::None,
             identity: Identity {
                 principal: Principal::Itself,
@@ -386,8 +389,7 @@ impl Node {
             trace: TraceId::default(),
         };
         let proposal = self.pending.add(&command, caller, self.now, self.now);
-        self.replica
-            .propose(alloc::vec![proposal], &mut self.effects);
+        self.replica.propose(alloc::vec![proposal]);
     }
 
     fn read(

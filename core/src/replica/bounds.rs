@@ -9,7 +9,7 @@ pub struct Bounds {
     pub open_slots: usize,
     /// Bytes that a leader may have proposed and not yet decided; at least 1.
     pub open_bytes: usize,
-    /// Commands that wait at the leader for a slot; at least 1.
+    /// Commands that wait at the leader for a slot, without the reserve for quiet lanes; at least 1.
     pub proposals: usize,
     /// Linearizable reads that wait at the leader for a round; at least 1.
     pub reads: usize,

@@ -92,7 +92,7 @@ pub(super) struct Leading {
 
 impl Leading {
     /// The number of commands that wait for a slot.
-    pub(super) fn waiting(&self) -> usize {
+    pub(super) const fn waiting(&self) -> usize {
         self.queue.len()
     }
 
@@ -418,11 +418,11 @@ impl Replica {
         lane_and_cost: LaneAndCost<'_>,
         out: &mut Vec<Effect>,
     ) {
+        self.sort_proposals(lane_and_cost, out);
         for proposed in 0..GROUP_ENTRIES_MAX {
             let Role::Leading(leading) = &mut self.role else {
                 return;
             };
-            leading.queue.sort(lane_and_cost);
             let has_work = leading.wants_entry || !leading.queue.is_empty();
             let may = leading.may_propose(self.now, &self.bounds) && self.space != Space::Full;
             if !has_work || !may || leading.own.len() > proposed {

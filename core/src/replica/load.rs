@@ -2,6 +2,7 @@
 
 use super::acceptor::HINT_SLOTS;
 use super::{Bounds, Leading, Replica};
+use crate::fair_queue::with_reserve;
 use crate::limits::SNAPSHOT_CHUNKS_OPEN;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -46,7 +47,7 @@ impl Replica {
             bytes,
             Load::of("open slots", accepted.count(), open_max(bounds)),
             Load::of("fetched chunks", chunks, SNAPSHOT_CHUNKS_OPEN),
-            Load::of("proposals", waiting, bounds.proposals),
+            Load::of("proposals", waiting, with_reserve(bounds.proposals)),
             Load::of("reads that wait for a round", reads, bounds.reads),
         ]
     }

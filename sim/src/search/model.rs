@@ -433,7 +433,7 @@ impl World {
                     command,
                     trace,
                 }];
-                server.replica.propose(proposals, &mut effects);
+                server.replica.propose(proposals);
             }
         }
         if let What::Sign(_) = step.what {

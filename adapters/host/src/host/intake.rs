@@ -124,7 +124,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
     fn on_caller_event(&mut self, event: FromCaller, intake: &mut Intake) {
         match event {
             FromCaller::Open(conn, replies) => self.callers.open(conn, replies),
-            FromCaller::Request(tag, request) => {
+            FromCaller::Request(tag, request, _place) => {
                 if !self.callers.asked(tag, &request, intake.now) {
                     return;
                 }

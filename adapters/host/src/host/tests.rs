@@ -103,6 +103,26 @@ fn a_renewal_and_another_zone_overtake_a_flood_that_keeps_its_order() {
 }
 
 #[test]
+fn a_flood_that_is_refused_leaves_room_for_a_renewal_and_another_zone() {
+    test(async {
+        let (rig, mut host) = stopped();
+        let conn = caller(&rig).await;
+        let mut numbers = 0..;
+        let mut is_taken = |request| {
+            let number = numbers.next().expect("there are enough");
+            conn.request(number, request).is_ok()
+        };
+        while is_taken(request()) {}
+        let (zone, session) = (ZoneId::new(1), SessionId::new(1));
+        let ask = Ask::KeepAlive { session };
+        assert!(is_taken(Request { zone, ..request() }));
+        assert!(is_taken(Request { ask, ..request() }));
+        rounds(&mut host);
+        assert!(is_taken(request()));
+    });
+}
+
+#[test]
 fn what_follows_a_request_reaches_the_node_after_it() {
     test(async {
         let (rig, mut host) = stopped();

@@ -18,6 +18,7 @@ impl PendingCommands {
             .commands
             .extract_if(numbers, |_, waiting| !waiting.is_wanted());
         self.left.extend(left.map(|(number, mut waiting)| {
+            self.occupancy.remove_command(&waiting.caller);
             (waiting.command, waiting.caller.to_check) = (Bytes::new(), None);
             (number, waiting)
         }));

@@ -1,6 +1,7 @@
 //! A command that waits for its answer from the log, and its caller.
 
 use crate::config::Identity;
+use crate::fair_queue::Lane;
 use crate::ids::{Tag, TraceId, ZoneId};
 use crate::limits::FORWARD_RETRY;
 use crate::machine::command::Client;
@@ -18,6 +19,7 @@ pub(in crate::node) struct ReplyTo {
     pub(in crate::node) tag: Option<Tag>,
     /// The zone of the request.
     pub(in crate::node) zone: ZoneId,
+    pub(in crate::node) lane: Lane,
     /// How its retries are recognized.
     pub(in crate::node) client: Client,
     pub(in crate::node) identity: Identity,

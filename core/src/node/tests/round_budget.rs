@@ -139,10 +139,7 @@ fn a_renewal_and_a_claim_of_another_zone_overtake_a_flood_that_keeps_its_order()
     // Rounds without a tick, in which the flood must stay in the queue.
     (0..4).for_each(|_| world.step(1, Input::Flush));
     let renewal = world.ask(1, Client::None, Ask::Renew { proof, ttl_ms });
-    let (claim, mut input) = world.request(Client::None, acquire("other", 0));
-    if let Input::Request { request, .. } = &mut input {
-        request.zone = ZoneId::new(1);
-    }
+    let (claim, input) = in_zone(&mut world, 1, acquire("other", 0));
     world.step(1, input);
     longest_round(&mut world, 1, FLOOD + 2);
     let answered: Vec<Tag> = world.replies.iter().map(|(_, tag, _)| *tag).collect();
@@ -154,4 +151,62 @@ fn a_renewal_and_a_claim_of_another_zone_overtake_a_flood_that_keeps_its_order()
         .iter()
         .filter(|tag| ![lease, renewal, claim].contains(tag));
     assert!(of_flood.eq(&flood));
+}
+
+/// Three servers whose queues of commands, of waiters, and at the leader have these lengths.
+fn with_queues(commands: usize, waiters: usize, proposals: usize) -> World {
+    let mut limits = Limits::default();
+    (limits.queues.commands, limits.queues.waiters) = (commands, waiters);
+    limits.bounds.proposals = proposals;
+    let mut world = World::limited(3, None, limits);
+    world.run(MS * 500);
+    world
+}
+
+fn in_zone(world: &mut World, zone: u32, ask: Ask) -> (Tag, Input) {
+    let (tag, mut input) = world.request(Client::None, ask);
+    if let Input::Request { request, .. } = &mut input {
+        request.zone = ZoneId::new(zone);
+    }
+    (tag, input)
+}
+
+#[test]
+fn a_flood_that_is_refused_leaves_room_for_a_renewal_and_another_zone() {
+    for (commands, proposals, node) in [(16, 99, 1), (16, 99, 2), (99, 16, 1), (99, 16, 2)] {
+        let mut world = with_queues(commands, 99, proposals);
+        let lease = world.ask(node, Client::None, acquire("lease", 0));
+        let (proof, ttl_ms) = (proof(&world, lease), None);
+        let flood = (0..40).map(|nth| (0, acquire(&format!("{nth}"), 0)));
+        let quiet = [(0, Ask::Renew { proof, ttl_ms }), (1, acquire("other", 0))];
+        let all = flood.chain(quiet);
+        let (tags, inputs): (Vec<Tag>, Vec<Input>) = all
+            .map(|(zone, ask)| in_zone(&mut world, zone, ask))
+            .unzip();
+        world.gathered.extend(inputs);
+        world.step(node, Input::Flush);
+        world.run(MS * 50);
+        assert!(matches!(world.answer(tags[15]), Answer::Granted(_)));
+        assert_eq!(world.reply(tags[16]), Some(&Reply::Failed(Failure::Busy)));
+        assert!(matches!(world.answer(tags[40]), Answer::Renewed { .. }));
+        assert!(matches!(world.answer(tags[41]), Answer::Granted(_)));
+    }
+}
+
+#[test]
+fn waiters_that_fill_a_server_keep_out_only_claims_of_their_zone() {
+    let mut world = with_queues(99, 16, 99);
+    let held = world.ask(1, Client::None, acquire("a", 0));
+    for _ in 0..16 {
+        world.ask(1, Client::None, acquire("a", 60_000));
+    }
+    let refused = world.ask(1, Client::None, acquire("a", 60_000));
+    assert_eq!(world.reply(refused), Some(&Reply::Failed(Failure::Busy)));
+    let (other, input) = in_zone(&mut world, 1, acquire("a", 60_000));
+    world.step(1, input);
+    let release = Ask::release(proof(&world, held));
+    let release = world.ask(1, Client::None, release);
+    world.run(MS);
+    assert!(matches!(world.answer(other), Answer::Granted(_)));
+    assert!(matches!(world.answer(release), Answer::Released { .. }));
 }

@@ -1,6 +1,6 @@
 //! Forwards proposals to the leader, so that any server takes any request.
 
-use super::Leading;
+use super::{LaneAndCost, Leading};
 use crate::ids::NodeId;
 use crate::limits::{LEADER_SILENCE, PROPOSALS_MAX};
 use crate::replica::message::{Message, Proposal, Refused};
@@ -24,10 +24,10 @@ impl Replica {
     }
 
     /// Asks for `proposals` of this server to be decided.
-    pub fn propose(&mut self, proposals: Vec<Proposal>, out: &mut Vec<Effect>) {
+    pub fn propose(&mut self, proposals: Vec<Proposal>) {
         let me = self.config.me();
         if self.leads_a_quorum() {
-            self.enqueue(me, proposals, out);
+            self.enqueue(me, proposals);
         } else {
             self.forwards.extend(proposals);
         }
@@ -40,26 +40,27 @@ impl Replica {
         out: &mut Vec<Effect>,
     ) {
         if self.leads_a_quorum() {
-            self.enqueue(from, proposals, out);
+            self.enqueue(from, proposals);
         } else {
             let numbers = proposals.iter().map(|proposal| proposal.number).collect();
             self.refuse(from, numbers, Refused::NotLeader, out);
         }
     }
 
-    fn enqueue(&mut self, from: NodeId, proposals: Vec<Proposal>, out: &mut Vec<Effect>) {
+    fn enqueue(&mut self, from: NodeId, proposals: Vec<Proposal>) {
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
-        let mut refused = Vec::new();
         for proposal in proposals {
-            let most = self.bounds.proposals;
-            if let Err(proposal) = leading.queue.push(from, proposal, most) {
-                refused.push(proposal.number);
-            }
+            leading.queue.push(from, proposal);
         }
-        if !refused.is_empty() {
-            self.refuse(from, refused, Refused::Busy, out);
+    }
+
+    /// Moves new proposals to their lanes, and refuses those of lanes that have no room.
+    pub(super) fn sort_proposals(&mut self, lane_and_cost: LaneAndCost<'_>, out: &mut Vec<Effect>) {
+        if let Role::Leading(leading) = &mut self.role {
+            let refused = leading.queue.sort(lane_and_cost, self.bounds.proposals);
+            self.refuse_each(refused.into_iter(), Refused::Busy, out);
         }
     }
 
@@ -74,12 +75,21 @@ impl Replica {
 
     /// Refuses all proposals that never got a slot.
     pub(in crate::replica) fn refuse_all(&self, leading: Leading, out: &mut Vec<Effect>) {
+        self.refuse_each(leading.queue.into_waiting(), Refused::NotLeader, out);
+    }
+
+    fn refuse_each(
+        &self,
+        proposals: impl Iterator<Item = (NodeId, Proposal)>,
+        reason: Refused,
+        out: &mut Vec<Effect>,
+    ) {
         let mut numbers: BTreeMap<NodeId, Vec<u64>> = BTreeMap::new();
-        for (from, proposal) in leading.queue.into_waiting() {
+        for (from, proposal) in proposals {
             numbers.entry(from).or_default().push(proposal.number);
         }
         for (from, numbers) in numbers {
-            self.refuse(from, numbers, Refused::NotLeader, out);
+            self.refuse(from, numbers, reason, out);
         }
     }
 
@@ -93,7 +103,7 @@ impl Replica {
             return out.push(Effect::Unsent { numbers });
         };
         if leader == self.config.me() {
-            return self.enqueue(leader, forwards, out); // it has a majority again
+            return self.enqueue(leader, forwards); // it has a majority again
         }
         let mut proposals = Vec::new();
         let mut bytes = 0;

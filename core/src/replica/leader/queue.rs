@@ -1,7 +1,7 @@
 //! The queue of commands that wait at the leader for a slot, without duplicates.
 
 use crate::entry::EntryBuilder;
-use crate::fair_queue::{FairQueue, Lane};
+use crate::fair_queue::{FairQueue, Lane, has_room};
 use crate::ids::{NodeId, TraceId};
 use crate::limits::ENTRY_COST_MAX;
 use crate::replica::message::Proposal;
@@ -23,44 +23,46 @@ pub(in crate::replica) struct ProposalQueue {
     arrived: Vec<(NodeId, Proposal)>,
     /// The others, each with its cost.
     sorted: FairQueue<((NodeId, Proposal), usize)>,
-    /// All of them, as whole proposals, because a server's numbers start again after each restart.
+    /// The sorted ones as whole proposals, because a server's numbers start again after each restart.
     known: BTreeSet<(NodeId, Proposal)>,
 }
 
 impl ProposalQueue {
-    pub(super) fn is_empty(&self) -> bool {
-        self.known.is_empty()
+    pub(super) const fn is_empty(&self) -> bool {
+        self.sorted.is_empty() && self.arrived.is_empty()
     }
 
-    pub(super) fn len(&self) -> usize {
-        self.known.len()
+    /// The number of sorted proposals.
+    pub(super) const fn len(&self) -> usize {
+        self.sorted.len()
     }
 
-    /// Adds the proposal unless it is queued already. Returns it if the queue has `most` entries.
-    pub(super) fn push(
+    /// Keeps a proposal for the next [`Self::sort`].
+    pub(super) fn push(&mut self, from: NodeId, proposal: Proposal) {
+        self.arrived.push((from, proposal));
+    }
+
+    /// Moves the new proposals to their lanes, unless they are queued already. Returns those for which
+    /// a queue of `most` has no room.
+    pub(super) fn sort(
         &mut self,
-        from: NodeId,
-        proposal: Proposal,
+        lane_and_cost: LaneAndCost<'_>,
         most: usize,
-    ) -> Result<(), Proposal> {
-        let one = (from, proposal);
-        if self.known.contains(&one) {
-            return Ok(());
-        }
-        if self.len() >= most {
-            return Err(one.1);
-        }
-        self.known.insert(one.clone());
-        self.arrived.push(one);
-        Ok(())
-    }
-
-    /// Moves the new proposals to their lanes.
-    pub(super) fn sort(&mut self, lane_and_cost: LaneAndCost<'_>) {
+    ) -> Vec<(NodeId, Proposal)> {
+        let mut refused = Vec::new();
         for one in self.arrived.drain(..) {
+            if self.known.contains(&one) {
+                continue;
+            }
             let (lane, cost) = lane_and_cost(&one.1.command);
-            self.sorted.push(lane, (one, cost));
+            if has_room(self.sorted.len(), self.sorted.len_of(lane), most) {
+                self.known.insert(one.clone());
+                self.sorted.push(lane, (one, cost));
+            } else {
+                refused.push(one);
+            }
         }
+        refused
     }
 
     /// Takes the sorted proposals of one entry, at most `most`. Returns them with their traces.
@@ -82,7 +84,8 @@ impl ProposalQueue {
     }
 
     /// All queued proposals.
-    pub(super) fn into_waiting(self) -> impl Iterator<Item = (NodeId, Proposal)> {
+    pub(super) fn into_waiting(mut self) -> impl Iterator<Item = (NodeId, Proposal)> {
+        self.known.extend(self.arrived);
         self.known.into_iter()
     }
 }

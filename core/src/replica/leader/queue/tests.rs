@@ -18,8 +18,10 @@ fn proposal(number: u64, command: &'static [u8]) -> Proposal {
 }
 
 fn push(queue: &mut ProposalQueue, from: u64, number: u64, command: &'static [u8]) -> bool {
-    let pushed = queue.push(node(from), proposal(number, command), MOST);
-    pushed.is_ok()
+    queue.push(node(from), proposal(number, command));
+    // The first byte of a command is its cost.
+    let refused = queue.sort(&|command| (Lane::default(), command[0].into()), MOST);
+    refused.is_empty()
 }
 
 fn waiting(queue: &ProposalQueue) -> Vec<(u64, Bytes)> {
@@ -27,9 +29,8 @@ fn waiting(queue: &ProposalQueue) -> Vec<(u64, Bytes)> {
     waiting.map(|(_, one)| (one.number, one.command)).collect()
 }
 
-/// The commands of the next entry, if each command's first byte is its cost.
+/// The commands of the next entry.
 fn take_entry(queue: &mut ProposalQueue) -> Vec<Vec<u8>> {
-    queue.sort(&|command| (Lane::default(), command[0].into()));
     let (builder, _) = queue.take_entry(MOST);
     let entry = builder.finish(EntryKind::Batch, ClusterTime::ZERO);
     entry.commands().map(<[u8]>::to_vec).collect()
@@ -43,8 +44,8 @@ fn an_entry_ends_before_the_command_that_makes_it_too_costly() {
     }
     assert_eq!(take_entry(&mut queue), [[200], [56]]);
     assert_eq!(take_entry(&mut queue), [[1]]);
-    assert!(push(&mut queue, 1, 4, b"a"));
-    queue.sort(&|_| (Lane::default(), 2 * ENTRY_COST_MAX));
+    queue.push(node(1), proposal(4, b"a"));
+    queue.sort(&|_| (Lane::default(), 2 * ENTRY_COST_MAX), MOST);
     assert_eq!(take_entry(&mut queue), [b"a"], "it goes alone");
 }
 
