@@ -92,6 +92,15 @@ impl<T> FairQueue<T> {
         self.len += 1;
     }
 
+    /// Gives the next turn to a renewal, beyond the share of renewals. Returns false if there is none.
+    pub fn skip_to_renewal(&mut self) -> bool {
+        let has_one = self.lane_after(self.last_renewal).is_some();
+        if has_one {
+            self.step = Step::Renewal;
+        }
+        has_one
+    }
+
     /// The item that [`Self::pop`] removes.
     pub fn front(&self) -> Option<&T> {
         let (_, lane) = self.next_lane()?;

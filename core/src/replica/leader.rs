@@ -72,6 +72,8 @@ pub(super) struct Leading {
     wants_entry: bool,
     /// Whether the node has decided entries to apply first.
     is_held: bool,
+    /// Since when commands wait, and no entry could be proposed.
+    blocked_since: Option<HostTime>,
     pub(super) clock: AgreedClock,
     pub(super) clocks: ClockWatch,
     /// The progress in ending the epoch.
@@ -120,6 +122,7 @@ impl Leading {
             queue: ProposalQueue::default(),
             wants_entry: false,
             is_held: false,
+            blocked_since: None,
             clock,
             clocks: ClockWatch::new(since),
             ending: Ending::NotBefore(since),
@@ -426,9 +429,16 @@ impl Replica {
             let has_work = leading.wants_entry || !leading.queue.is_empty();
             let may = leading.may_propose(self.now, &self.bounds) && self.space != Space::Full;
             if !has_work || !may || leading.own.len() > proposed {
+                if !leading.queue.is_empty() {
+                    leading.blocked_since.get_or_insert(self.now);
+                }
                 return;
             }
-            let (builder, traces) = leading.queue.take_entry(self.bounds.entry_commands);
+            let blocked_since = leading.blocked_since.take();
+            let was_stalled =
+                blocked_since.is_some_and(|at| self.now.since(at) >= ELECTION_TIMEOUT);
+            let most = self.bounds.entry_commands;
+            let (builder, traces) = leading.queue.take_entry(most, was_stalled);
             if builder.is_empty() && !leading.wants_entry {
                 return;
             }

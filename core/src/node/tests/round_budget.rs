@@ -210,3 +210,34 @@ fn waiters_that_fill_a_server_keep_out_only_claims_of_their_zone() {
     assert!(matches!(world.answer(other), Answer::Granted(_)));
     assert!(matches!(world.answer(release), Answer::Released { .. }));
 }
+
+/// The node runs on while its disk hangs, and so does agreed time.
+#[test]
+fn renewals_that_wait_for_a_hung_disk_keep_their_leases() {
+    let mut world = started(1);
+    let claim = |nth| {
+        let parts = Parts::one(Key::from_path(&format!("l{nth}")).unwrap(), Mode::Exclusive);
+        Ask::Acquire(Acquire::of(parts, Life::Lease { ttl_ms: 1000 }))
+    };
+    let leases = ask_at_once(&mut world, (0..2 * ENTRY_COST_MAX).map(claim));
+    world.run(MS);
+    world.hung = Some(1);
+    ask_at_once(
+        &mut world,
+        (0..2000).map(|nth| acquire(&format!("{nth}"), 0)),
+    );
+    let renewals = leases.iter().map(|tag| Ask::Renew {
+        proof: proof(&world, *tag),
+        ttl_ms: None,
+    });
+    let renewals: Vec<Ask> = renewals.collect();
+    let renewals = ask_at_once(&mut world, renewals.into_iter());
+    world.run(MS * 1200);
+    world.hung = None;
+    let (through, _) = world.nodes[&1].replica.records();
+    world.step(1, Input::Durable { through });
+    world.run(MS);
+    for tag in renewals {
+        assert!(matches!(world.answer(tag), Answer::Renewed { .. }));
+    }
+}

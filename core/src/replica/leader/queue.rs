@@ -66,11 +66,23 @@ impl ProposalQueue {
     }
 
     /// Takes the sorted proposals of one entry, at most `most`. Returns them with their traces.
-    pub(super) fn take_entry(&mut self, most: usize) -> (EntryBuilder, Vec<TraceId>) {
+    ///
+    /// After a stall the entry takes all renewals, whatever they cost. Its time is far ahead of the last
+    /// entry's, so it may end the leases of those that it leaves behind (rule 22).
+    pub(super) fn take_entry(
+        &mut self,
+        most: usize,
+        was_stalled: bool,
+    ) -> (EntryBuilder, Vec<TraceId>) {
         let (mut builder, mut traces, mut spent) = (EntryBuilder::default(), Vec::new(), 0);
-        while let Some((one, cost)) = self.sorted.front().filter(|_| builder.len() < most) {
+        while builder.len() < most {
+            let is_urgent = was_stalled && self.sorted.skip_to_renewal();
+            let Some((one, cost)) = self.sorted.front() else {
+                break;
+            };
             let is_first = builder.is_empty();
-            if (is_first || spent + cost <= ENTRY_COST_MAX) && builder.push(&one.1.command) {
+            let fits = is_first || is_urgent || spent + cost <= ENTRY_COST_MAX;
+            if fits && builder.push(&one.1.command) {
                 spent += cost;
                 traces.extend(one.1.trace.named());
             } else if !is_first {

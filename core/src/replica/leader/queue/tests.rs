@@ -31,7 +31,7 @@ fn waiting(queue: &ProposalQueue) -> Vec<(u64, Bytes)> {
 
 /// The commands of the next entry.
 fn take_entry(queue: &mut ProposalQueue) -> Vec<Vec<u8>> {
-    let (builder, _) = queue.take_entry(MOST);
+    let (builder, _) = queue.take_entry(MOST, false);
     let entry = builder.finish(EntryKind::Batch, ClusterTime::ZERO);
     entry.commands().map(<[u8]>::to_vec).collect()
 }
