@@ -357,11 +357,11 @@ impl Node {
         let Some(abandoned) = self.pending.gone(tag, returns) else {
             return;
         };
+        if !returns {
+            return self.report_abandoned(abandoned);
+        }
         let AbandonedTicket { zone, ticket, .. } = abandoned;
         let is_ordered = self.desert(abandoned, returns);
-        if !returns {
-            return;
-        }
         // A session's claim stays without this server. Its caller must not get the grant meanwhile:
         // without a caller, the log grants a static lock only for as long as the session lives.
         if is_ordered && abandoned.client.session().is_none() {

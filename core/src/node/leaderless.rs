@@ -17,7 +17,7 @@ pub(super) struct Led {
     lost_at: Option<HostTime>,
     /// Whether one has since this server's start.
     once: bool,
-    /// The tickets of dismissed callers, of which the log is still to be told.
+    /// The tickets of dismissed or disconnected callers, of which the log is still to be told.
     unreported: VecDeque<AbandonedTicket>,
 }
 
@@ -75,8 +75,17 @@ impl Node {
         }
     }
 
+    /// Tells the log of a ticket whose callers are gone: at once, or later if very many have left.
+    pub(super) fn report_abandoned(&mut self, abandoned: AbandonedTicket) {
+        if self.pending.orders() < OPEN_MAX.max(self.limits.queues.commands / 4) {
+            self.desert(abandoned, false);
+        } else {
+            self.led.unreported.push_back(abandoned);
+        }
+    }
+
     fn can_report(&self) -> bool {
-        !self.led.unreported.is_empty() && self.pending.commands() < OPEN_MAX
+        !self.led.unreported.is_empty() && self.pending.orders() < OPEN_MAX
     }
 
     /// Whether this server knows a leader, or knew one a moment ago, before an election.

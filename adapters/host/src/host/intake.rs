@@ -101,6 +101,10 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
                 break;
             }
             self.on_caller_event(event, &mut intake);
+            // Each request of a connection that has ended counts as an event.
+            if intake.gone.len() >= CALLER_EVENTS_MAX {
+                break;
+            }
         }
         self.backlog.take(intake.room, &mut self.inputs);
         // The node must learn of callers that went away before it learns of decisions. Otherwise it

@@ -153,6 +153,23 @@ fn what_follows_a_request_reaches_the_node_after_it() {
 }
 
 #[test]
+fn a_round_takes_the_ends_of_few_connections_with_many_requests() {
+    test(async {
+        let (rig, mut host) = stopped();
+        let conns = [caller(&rig).await, caller(&rig).await];
+        for conn in &conns {
+            (0..2000).for_each(|number| conn.request(number, request()).expect("there is room"));
+        }
+        rounds(&mut host);
+        for conn in conns {
+            conn.close().await;
+        }
+        let rounds: Vec<usize> = rounds(&mut host).iter().map(Vec::len).collect();
+        assert_eq!(rounds, [2001, 2001]);
+    });
+}
+
+#[test]
 fn a_round_takes_few_large_messages() {
     test(async {
         let (rig, mut host) = stopped();

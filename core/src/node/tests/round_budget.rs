@@ -241,3 +241,17 @@ fn renewals_that_wait_for_a_hung_disk_keep_their_leases() {
         assert!(matches!(world.answer(tag), Answer::Renewed { .. }));
     }
 }
+
+#[test]
+fn many_waiters_that_leave_are_reported_some_at_a_time() {
+    let mut world = with_queues(1024, 1024, 1024);
+    world.ask(1, Client::None, acquire("a", 0));
+    let waiters = ask_at_once(&mut world, (0..1000).map(|_| acquire("a", 60_000)));
+    world.run(MS);
+    assert_eq!(world.nodes[&1].pending.waiters(), 1000);
+    world.gathered.extend(waiters.into_iter().map(gone));
+    world.step(1, Input::Flush);
+    assert_eq!(world.nodes[&1].pending.commands(), 256);
+    world.run(MS);
+    assert_eq!(world.nodes[&1].machine.tickets_len(), 0);
+}
