@@ -36,6 +36,8 @@ enum Question {
     Query((Identity, ZoneId), Query),
     /// Whether the ticket, session or fence in this request exists.
     Number(Box<Request>),
+    /// A request that came before this server could check it.
+    Early(Box<Request>),
 }
 
 /// Queries that share one request to the leader.
@@ -172,13 +174,22 @@ impl Reads {
 impl Node {
     /// Answers a request with a number that this server does not know, when it is up to date.
     pub(super) fn catch_up(&mut self, tag: Tag, request: Box<Request>) {
+        self.wait_until_current(tag, Question::Number(request));
+    }
+
+    /// Handles a request as a new one, when this server is up to date.
+    pub(super) fn repeat_when_current(&mut self, tag: Tag, request: Box<Request>) {
+        self.wait_until_current(tag, Question::Early(request));
+    }
+
+    fn wait_until_current(&mut self, tag: Tag, question: Question) {
         if let Err(why) = self.check_leader() {
             return self.fail(tag, why);
         }
         if self.reads.len() >= self.limits.queues.reads {
             return self.fail(tag, Failure::Busy);
         }
-        self.reads.add(tag, Question::Number(request), self.now);
+        self.reads.add(tag, question, self.now);
     }
 
     pub(super) fn flush_reads(&mut self) {
@@ -216,6 +227,7 @@ impl Node {
                 match asked.remove().question {
                     Question::Query(by, query) => self.reply_to(tag, (&by.0, by.1), query, stamp),
                     Question::Number(asked) => self.reply(tag, self.answer_unknown_number(&asked)),
+                    Question::Early(request) => self.request(tag, *request),
                 }
             }
         }

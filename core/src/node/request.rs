@@ -27,9 +27,23 @@ const NOT_EXPLAINED: &str = "only a request that changes something can be explai
 impl Node {
     pub(super) fn request(&mut self, tag: Tag, request: Request) {
         let zone = request.zone;
-        if let Err(stop) = self.accept(tag, request) {
-            self.stop(tag, zone, stop);
+        let copy = self.starts_alone().then(|| Box::new(request.clone()));
+        let before = self.out.len();
+        match (self.accept(tag, request), copy) {
+            (Ok(()), _) => {}
+            (Err(Stop::Failed(Failure::NoQuorum)), Some(mut request)) => {
+                self.out.truncate(before); // the audit log gets the second attempt
+                request.timing.arrived = Some(self.arrival(&request));
+                self.repeat_when_current(tag, request);
+            }
+            (Err(stop), _) => self.stop(tag, zone, stop),
         }
+    }
+
+    /// Whether the cluster has one voter, and this server has applied no new entry since its start. It
+    /// does not know the level and the users yet, but will soon, and no other server knows them earlier.
+    fn starts_alone(&self) -> bool {
+        self.config.quorum() == 1 && self.machine.applied() <= self.readiness.begun_at()
     }
 
     fn accept(&mut self, tag: Tag, request: Request) -> Result<(), Stop> {

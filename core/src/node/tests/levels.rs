@@ -20,6 +20,16 @@ fn a_server_that_has_not_applied_the_log_asks_for_a_retry_and_not_for_an_upgrade
     assert_eq!(remove_limit(&mut world, 3), later, "after a restart");
 }
 
+#[test]
+fn a_single_server_serves_a_request_that_comes_before_its_first_entry() {
+    let mut world = World::new(1);
+    for _ in 0..2 {
+        let reply = remove_limit(&mut world, 1);
+        assert!(matches!(reply, Some(Reply::Decided { .. })), "{reply:?}");
+        world.start(1);
+    }
+}
+
 impl Disk {
     pub(super) fn store_level(&mut self, level: Level) -> Option<Input> {
         (!self.loses_level).then(|| {
