@@ -1,7 +1,7 @@
 //! The queries that this server's state can answer, until a round has time for them and their
 //! connection has room.
 
-use super::turns::Turns;
+use super::turns::{Place, Turns};
 use crate::config::Identity;
 use crate::ids::{ChangeId, Tag, ZoneId};
 use crate::node::input::Query;
@@ -50,6 +50,17 @@ pub(super) struct ReadyQuery {
     pub(super) stamp: ClusterTime,
     /// How far its search has come, and under which configuration.
     pub(super) progress: Option<(ChangeId, Box<Progress>)>,
+    arrival: u64,
+}
+
+impl ReadyQuery {
+    const fn place(&self, tag: Tag) -> Place {
+        Place {
+            caller: (tag.conn, self.by.0.principal),
+            zone: self.by.1,
+            arrival: self.arrival,
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -65,6 +76,8 @@ struct LaneState {
 pub(super) struct Backlog {
     queries: BTreeMap<Tag, (Lane, Box<ReadyQuery>)>,
     lanes: [LaneState; 3],
+    /// The number of queries that were ever added.
+    arrivals: u64,
     /// The connections that have not sent their earlier answers yet.
     congested: BTreeSet<u64>,
     /// The number of queries of each connection.
@@ -96,22 +109,37 @@ impl Backlog {
         }
     }
 
-    pub(super) fn add(&mut self, tag: Tag, query: ReadyQuery) {
+    pub(super) fn add(
+        &mut self,
+        tag: Tag,
+        by: (Identity, ZoneId),
+        query: Query,
+        stamp: ClusterTime,
+    ) {
         self.remove(tag);
-        self.insert(tag, Lane::of(&query.query), Box::new(query));
+        self.arrivals += 1;
+        let lane = Lane::of(&query);
+        let ready = ReadyQuery {
+            by,
+            query,
+            stamp,
+            progress: None,
+            arrival: self.arrivals,
+        };
+        self.insert(tag, lane, Box::new(ready));
     }
 
     fn insert(&mut self, tag: Tag, lane: Lane, query: Box<ReadyQuery>) {
         let is_congested = self.congested.contains(&tag.conn);
         let turns = &mut self.lane_mut(lane).turns;
-        turns.insert(tag, query.by.1, is_congested);
+        turns.insert(query.place(tag), tag, is_congested);
         self.queries.insert(tag, (lane, query));
         self.recount(tag.conn, |count| count + 1);
     }
 
     pub(super) fn remove(&mut self, tag: Tag) -> Option<Box<ReadyQuery>> {
         let (lane, query) = self.queries.remove(&tag)?;
-        self.lane_mut(lane).turns.remove(tag, query.by.1);
+        self.lane_mut(lane).turns.remove(query.place(tag));
         self.recount(tag.conn, |count| count - 1);
         Some(query)
     }

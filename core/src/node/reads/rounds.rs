@@ -27,13 +27,8 @@ impl Node {
         if matches!(query, Query::Snapshot) && self.await_snapshot(tag) {
             return;
         }
-        let ready = ReadyQuery {
-            by: (by.0.clone(), by.1),
-            query,
-            stamp,
-            progress: None,
-        };
-        self.reads.backlog.add(tag, ready);
+        let by = (by.0.clone(), by.1);
+        self.reads.backlog.add(tag, by, query, stamp);
         self.serve_backlog();
         // A watcher has its own place, also while its events are searched.
         let most = self.limits.queues.reads + self.watches.len();

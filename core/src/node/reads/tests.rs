@@ -1,6 +1,7 @@
 //! A leader that is far away is asked again, but gets enough time to answer.
 
 use super::*;
+use crate::config::Principal;
 
 fn at(ms: u64) -> HostTime {
     HostTime::ZERO.plus(Duration::from_millis(ms))
@@ -40,12 +41,17 @@ fn each_try_has_twice_the_time_until_one_is_answered() {
 fn zones_take_turns_and_so_do_the_connections_of_a_zone() {
     let mut turns = turns::Turns::default();
     let all = [(1, 1), (1, 1), (1, 1), (1, 2), (1, 2), (2, 1), (2, 1)];
-    for (request, (zone, conn)) in (0..).zip(all) {
-        turns.insert(Tag { conn, request }, ZoneId::new(zone), false);
+    let place = |arrival: u64| turns::Place {
+        caller: (all[arrival as usize].1, Principal::Local),
+        zone: ZoneId::new(all[arrival as usize].0),
+        arrival,
+    };
+    for (request, (_, conn)) in (0..).zip(all) {
+        turns.insert(place(request), Tag { conn, request }, false);
     }
     let order = core::iter::from_fn(|| {
         let tag = turns.advance()?;
-        turns.remove(tag, ZoneId::new(all[tag.request as usize].0));
+        turns.remove(place(tag.request));
         turns.pass();
         Some(tag.request)
     });

@@ -180,6 +180,16 @@ impl Large {
         (replies, rounds)
     }
 
+    /// How many rounds a request takes.
+    fn rounds_for(&mut self, conn: u64, ask: Ask) -> usize {
+        let (tag, input) = self.request(conn, ask);
+        let mut inputs = vec![input];
+        let mut rounds = core::iter::repeat_with(|| self.round(core::mem::take(&mut inputs)).0);
+        1 + rounds
+            .position(|replies| replies.iter().any(|(to, _)| *to == tag))
+            .unwrap()
+    }
+
     /// The query after this one, and whether it must visit all records of a kind. The last has none.
     fn next_query(&mut self, query: &Query) -> Option<(Query, bool)> {
         let (limit, selector) = (3, Selector::parse("n = 7u32 or n = 9u32").ok());
@@ -329,14 +339,7 @@ fn scans_delay_neither_one_lock_nor_a_plain_page_nor_another_connection() {
     let scans = (0..1_000).map(|_| large.request(2, Ask::Stale(sorted_list())).1);
     let scans = scans.collect();
     large.round(scans);
-    let mut rounds_for = |conn, ask| {
-        let (tag, input) = large.request(conn, ask);
-        let mut inputs = vec![input];
-        let mut rounds = core::iter::repeat_with(|| large.round(core::mem::take(&mut inputs)).0);
-        1 + rounds
-            .position(|replies| replies.iter().any(|(to, _)| *to == tag))
-            .unwrap()
-    };
+    let mut rounds_for = |conn, ask| large.rounds_for(conn, ask);
     let plain = Query::List(Listing {
         prefix: path_prefix("held/"),
         ..Listing::default()
@@ -429,4 +432,37 @@ fn a_watcher_of_a_congested_connection_gets_its_event_later() {
     large.world.run(MS);
     let reply = large.world.reply(long);
     assert!(matches!(reply, Some(Reply::Events { page, .. }) if page.transitions.len() == 1));
+}
+
+#[test]
+fn users_of_one_connection_take_turns() {
+    let mut large = Large::new(2).with_budget(TINY);
+    let flood = (0..100).map(|_| large.request(2, inspect()).1).collect();
+    large.round(flood);
+    large.world.principal = Principal::Root;
+    assert!(large.rounds_for(2, inspect()) <= 2);
+}
+
+/// Otherwise the oldest watchers of a busy zone would take all turns.
+#[test]
+fn the_search_of_a_watcher_does_not_overtake_a_query_that_waits() {
+    let mut large = Large::new(2);
+    let what = Watched::Locks(EventQuery {
+        of: Scope::Lock(key("later")),
+        after: None,
+        limit: 9,
+    });
+    let congestion = |is_congested| Input::Congestion {
+        conn: 2,
+        is_congested,
+    };
+    let wait_ms = 50_000;
+    let (watcher, watch) = large.request(2, Ask::Watch(Watch { what, wait_ms }));
+    let (reader, read) = large.request(2, inspect());
+    large.round(vec![watch, congestion(true), read]);
+    large.world.ask(1, Client::None, acquire("later", 0));
+    large.round(vec![congestion(false)]);
+    let (replies, _) = large.round(Vec::new());
+    let order: Vec<Tag> = replies.into_iter().map(|(tag, _)| tag).collect();
+    assert_eq!(order, [reader, watcher]);
 }
