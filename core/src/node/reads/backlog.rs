@@ -4,16 +4,20 @@
 use super::turns::{Place, Turns};
 use crate::config::Identity;
 use crate::ids::{ChangeId, Tag, ZoneId};
+use crate::machine::Machine;
 use crate::node::input::Query;
 use crate::query::{EventQuery, Progress, Scope};
 use crate::time::ClusterTime;
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 
+/// Searching so many events for one lock costs about as much as reading a lock with a long queue.
+const RECENT_EVENTS: usize = 1024;
+
 /// A class of queries with its own budget in each round, so that it never waits for another one.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Lane {
-    /// Queries about one lock, claim or the configuration.
+    /// Queries about one lock and its recent events, a claim, or the configuration.
     Single,
     /// Lists. Each gets one slice.
     Page,
@@ -25,19 +29,20 @@ pub(super) enum Lane {
 impl Lane {
     pub(super) const ALL: [Self; 3] = [Self::Single, Self::Page, Self::Scan];
 
-    const fn of(query: &Query) -> Self {
-        let is_of_one = matches!(
-            query,
+    /// The lane in which a query begins.
+    pub(super) fn of(query: &Query, zone: ZoneId, machine: &Machine) -> Self {
+        let is_short = match query {
             Query::Events(EventQuery {
                 of: Scope::Lock(_),
+                after,
                 ..
-            })
-        );
-        if query.is_list() && !is_of_one {
-            Self::Page
-        } else {
-            Self::Single
-        }
+            }) => machine.history(zone).is_none_or(|history| {
+                let mut events = history.after(after.unwrap_or_default());
+                events.nth(RECENT_EVENTS).is_none()
+            }),
+            _ => !query.is_list(),
+        };
+        if is_short { Self::Single } else { Self::Page }
     }
 }
 
@@ -112,13 +117,13 @@ impl Backlog {
     pub(super) fn add(
         &mut self,
         tag: Tag,
+        lane: Lane,
         by: (Identity, ZoneId),
         query: Query,
         stamp: ClusterTime,
     ) {
         self.remove(tag);
         self.arrivals += 1;
-        let lane = Lane::of(&query);
         let ready = ReadyQuery {
             by,
             query,

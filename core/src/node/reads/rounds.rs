@@ -27,8 +27,9 @@ impl Node {
         if matches!(query, Query::Snapshot) && self.await_snapshot(tag) {
             return;
         }
+        let lane = Lane::of(&query, by.1, &self.machine);
         let by = (by.0.clone(), by.1);
-        self.reads.backlog.add(tag, by, query, stamp);
+        self.reads.backlog.add(tag, lane, by, query, stamp);
         self.serve_backlog();
         // A watcher has its own place, also while its events are searched.
         let most = self.limits.queues.reads + self.watches.len();

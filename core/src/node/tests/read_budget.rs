@@ -466,3 +466,17 @@ fn the_search_of_a_watcher_does_not_overtake_a_query_that_waits() {
     let order: Vec<Tag> = replies.into_iter().map(|(tag, _)| tag).collect();
     assert_eq!(order, [reader, watcher]);
 }
+
+#[test]
+fn searches_of_the_whole_history_for_one_lock_delay_no_plain_read() {
+    let mut large = Large::new(ROWS).with_budget(TINY);
+    let search = Ask::Stale(Query::Events(EventQuery {
+        of: Scope::Lock(key("unused")),
+        after: None,
+        limit: 9,
+    }));
+    let flood = (0..100).map(|_| large.request(2, search.clone()).1);
+    let flood = flood.collect();
+    large.round(flood);
+    assert_eq!(large.rounds_for(2, inspect()), 1);
+}
