@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::ids::{RequestSeq, SessionId, TicketId};
+use crate::limits::WATCH_PAUSE;
 use crate::machine::command::{Command, Operation, Validity};
 use crate::machine::key::path_prefix;
 use crate::node::input::{Verify, Watch, Watched};
@@ -479,4 +480,27 @@ fn searches_of_the_whole_history_for_one_lock_delay_no_plain_read() {
     let flood = flood.collect();
     large.round(flood);
     assert_eq!(large.rounds_for(2, inspect()), 1);
+}
+
+#[test]
+fn a_flood_of_new_watchers_does_not_starve_a_watcher_of_many_locks() {
+    let watch = |of| {
+        let (after, limit, wait_ms) = (None, 9, 50_000);
+        let what = Watched::Locks(EventQuery { of, after, limit });
+        Ask::Watch(Watch { what, wait_ms })
+    };
+    let mut large = Large::new(2).with_budget(TINY);
+    let (prefix, selector) = (path_prefix("later"), None);
+    let (tag, input) = large.request(2, watch(Scope::Locks { prefix, selector }));
+    large.round(vec![input]);
+    large.world.ask(1, Client::None, acquire("later", 0));
+    assert_eq!(large.world.reply(tag), None);
+    large.world.now = large.world.now.plus(WATCH_PAUSE);
+    // A round has time to check one watcher.
+    let is_answered = (0..4).any(|_| {
+        let flood = [3, 4].map(|conn| large.request(conn, watch(Scope::Lock(key("a")))).1);
+        let (replies, _) = large.round(flood.into());
+        replies.iter().any(|(to, _)| *to == tag)
+    });
+    assert!(is_answered);
 }

@@ -57,6 +57,8 @@ pub(super) struct Watchers {
     due: VecDeque<(EventId, BTreeSet<Tag>)>,
     /// The watchers in `of_many` from here on are due.
     many_due: Option<Bound<Tag>>,
+    /// Whether those had the last turn, and not the ones in `due`.
+    was_turn_of_many: bool,
 }
 
 impl Watchers {
@@ -179,16 +181,27 @@ impl Watchers {
         self.many_due = self.has_of_many().then_some(Unbounded);
     }
 
-    /// Takes the next due watcher, which may have gone.
+    /// Takes the next due watcher, which may have gone. The two kinds take turns, because the
+    /// watchers of a busy lock may keep `due` filled for ever.
     pub(super) fn take_due(&mut self) -> Option<Tag> {
-        if let Some((told, tags)) = self.due.front_mut() {
-            let (told, tag) = (*told, tags.pop_first()?);
-            if tags.is_empty() {
-                self.due.pop_front();
-            }
-            self.advance(tag, told);
-            return Some(tag);
+        self.was_turn_of_many = !self.was_turn_of_many;
+        match self.was_turn_of_many {
+            true => self.take_of_many().or_else(|| self.take_of_group()),
+            false => self.take_of_group().or_else(|| self.take_of_many()),
         }
+    }
+
+    fn take_of_group(&mut self) -> Option<Tag> {
+        let (told, tags) = self.due.front_mut()?;
+        let (told, tag) = (*told, tags.pop_first()?);
+        if tags.is_empty() {
+            self.due.pop_front();
+        }
+        self.advance(tag, told);
+        Some(tag)
+    }
+
+    fn take_of_many(&mut self) -> Option<Tag> {
         let from = self.many_due.take()?;
         let tag = *self.of_many.range((from, Unbounded)).next()?;
         self.of_many.remove(&tag);
