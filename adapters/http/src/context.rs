@@ -1,6 +1,7 @@
 //! What the handlers share: the state of this server, and the context of each request.
 
 use crate::address::{InZone, decoded};
+use crate::answer_limit::AnswerLimit;
 use crate::ask::escaped;
 use crate::credentials::{on_behalf_of, principal, proved_user};
 use crate::cursor::Cursors;
@@ -66,6 +67,7 @@ pub(crate) struct AppState {
     pub(crate) survey: Survey,
     /// Pages of events that listeners share.
     pub(crate) pages: Pages,
+    pub(crate) answer_limit: AnswerLimit,
     pub(crate) turns: Turns,
     /// [`WAIT_MARGIN`], or a shorter time in tests.
     pub(crate) wait_margin: Duration,
@@ -97,6 +99,8 @@ pub(crate) struct Context {
     arrived: Option<HostTime>,
     /// The number of the renewal that a renewal follows.
     follows: Option<u32>,
+    /// Whether an earlier answer to the request was dropped, because it found no room.
+    is_repeated: bool,
 }
 
 impl Context {
@@ -126,6 +130,7 @@ impl Context {
             explains: explain::take_flag(&mut head),
             claimant: None,
             follows: None,
+            is_repeated: false,
             head,
         })
     }
@@ -270,6 +275,18 @@ impl Context {
     /// The context of a renewal that follows the one with this number.
     pub(crate) fn following(self, follows: Option<u32>) -> Self {
         Self { follows, ..self }
+    }
+
+    /// The context for one attempt to answer the request.
+    pub(crate) fn attempt(&self, is_repeated: bool) -> Self {
+        Self {
+            is_repeated,
+            ..self.clone()
+        }
+    }
+
+    pub(crate) const fn is_repeated(&self) -> bool {
+        self.is_repeated
     }
 
     /// Refuses a client that may not see what all zones share. For requests that do not ask the

@@ -1,5 +1,6 @@
 //! JSON documents, with the headers and the parts that many of them have.
 
+use crate::answer_limit::SMALL_BYTES_MAX;
 use axum::body::Body;
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::Response;
@@ -62,6 +63,9 @@ pub(crate) fn document(
     serde_json::to_writer(&mut bytes, body).expect("a document of ours is always JSON");
     // The newline keeps a shell's prompt off the last line.
     bytes.push(b'\n');
+    if bytes.len() > SMALL_BYTES_MAX {
+        bytes.shrink_to_fit(); // the limit of unread answers counts only the length
+    }
     of_kind(status, kind, slot, Body::from(bytes))
 }
 

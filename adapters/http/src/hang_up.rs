@@ -8,7 +8,7 @@ use bytes::BytesMut;
 use hyper::rt::{Read, ReadBuf, ReadBufCursor, Write};
 use hyper_util::rt::TokioIo;
 use std::future::{pending, poll_fn};
-use std::io;
+use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
@@ -19,6 +19,8 @@ use tenure_rt::{lock, select};
 /// The maximum number of bytes that a client may send after a request that waits. If it sends more,
 /// the connection is closed.
 const AHEAD_BYTES_MAX: usize = 64 << 10;
+/// The most bytes that are joined for one write.
+const WRITE_BYTES_MAX: usize = 64 << 10;
 
 /// A connection that both hyper and the check for disconnected clients can read.
 #[derive(Clone)]
@@ -90,6 +92,26 @@ impl Write for Socket {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         Pin::new(&mut lock(&self.0).stream).poll_write(context, bytes)
+    }
+
+    /// Otherwise hyper copies each answer into a buffer, which it keeps until the connection ends.
+    fn is_write_vectored(&self) -> bool {
+        true
+    }
+
+    /// Joins the parts, so that a head and its body leave in one packet, and one record of TLS.
+    fn poll_write_vectored(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        parts: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        let len: usize = parts.iter().map(|part| part.len()).sum();
+        let mut joined = Vec::with_capacity(len.min(WRITE_BYTES_MAX));
+        for part in parts {
+            let room = WRITE_BYTES_MAX - joined.len();
+            joined.extend_from_slice(&part[..part.len().min(room)]);
+        }
+        self.poll_write(context, &joined)
     }
 
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {

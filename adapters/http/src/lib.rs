@@ -13,6 +13,7 @@
 //! dropped, and the node is told.
 
 mod address;
+mod answer_limit;
 mod answers;
 mod any;
 pub mod ask;
@@ -55,6 +56,7 @@ mod survey;
 mod trace;
 mod turns;
 mod ui;
+mod unsent;
 mod waits;
 mod willow;
 

@@ -136,7 +136,13 @@ impl ApiOperation {
             refuse_if(is_ignored, "If-Match", "this request supports no condition")?;
             said = read_within(body, self.body_bytes_max, BODY_PATIENCE).await?;
         }
-        (self.handler)(context, said).await
+        // The answers to changes are small, and health checks and operators must not wait for room.
+        if self.method != "GET" || !is_of_zone(self.path) {
+            return (self.handler)(context, said).await;
+        }
+        let build = |is_repeated| (self.handler)(context.attempt(is_repeated), said.clone());
+        let limit = &context.state().answer_limit;
+        limit.admit(context.zone(), build).await
     }
 
     /// The name in an address of this operation, still escaped. None if the address is another one.

@@ -1,9 +1,8 @@
 //! Limits the lists that one connection of HTTP/2 has at a time, from their search until they are
 //! sent. So it has few turns more than a connection of HTTP/1.1, and few pages in memory.
 
+use crate::unsent::guarded_body;
 use axum::body::Body;
-use bytes::Bytes;
-use http_body_util::BodyExt;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tenure_rt::clock;
@@ -22,18 +21,6 @@ pub(crate) struct PageLimit(Arc<Semaphore>);
 pub(crate) struct PagePermit {
     limit: Arc<Semaphore>,
     permit: Arc<OnceLock<OwnedSemaphorePermit>>,
-}
-
-/// A part of a page, until it is written to the socket.
-struct Unsent {
-    bytes: Bytes,
-    _permit: PagePermit,
-}
-
-impl AsRef<[u8]> for Unsent {
-    fn as_ref(&self) -> &[u8] {
-        &self.bytes
-    }
 }
 
 impl PageLimit {
@@ -62,17 +49,11 @@ impl PagePermit {
         true
     }
 
-    /// Keeps the place until this body is sent. Hyper drops a body as soon as it has buffered it, so
-    /// the bytes themselves have the place.
+    /// Keeps the place until this body is sent.
     pub(crate) fn keep_for(self, body: Body) -> Body {
         if self.permit.get().is_none() {
             return body;
         }
-        Body::new(body.map_frame(move |frame| {
-            frame.map_data(|bytes| {
-                let _permit = self.clone();
-                Bytes::from_owner(Unsent { bytes, _permit })
-            })
-        }))
+        guarded_body(body, self)
     }
 }

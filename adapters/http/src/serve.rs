@@ -1,5 +1,6 @@
 //! The HTTP listener, and the limits of its connections.
 
+use crate::answer_limit::AnswerLimit;
 use crate::connection::{HEAD_PATIENCE, connection, protocols};
 use crate::context::{AppState, WAIT_MARGIN};
 use crate::gateway::Gateway;
@@ -127,6 +128,7 @@ pub async fn serve(listener: Listener, served: Served) -> Result<(), ServeError>
         metrics: Arc::new(HttpMetrics::new(served.registry)),
         survey: Survey::default(),
         pages: Pages::default(),
+        answer_limit: AnswerLimit::new(),
         turns: Turns::default(),
         wait_margin: WAIT_MARGIN,
         pulse: Pulse::new(HANGS_AFTER),

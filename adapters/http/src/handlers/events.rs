@@ -1,5 +1,6 @@
 //! Past and future events of locks.
 
+use crate::answer_limit::no_room;
 use crate::context::{Context, unexpected};
 use crate::cursor::PAGE_DEFAULT;
 use crate::document::{ModeBody, documents, fence_of, labelled, lossy, ok, ticket_of};
@@ -54,6 +55,8 @@ pub(super) async fn page(context: Context, fields: Box<Events>) -> Answered {
     };
     let ask = match fields.wait.map_or(0, Span::ms) {
         0 => Query::Events(query).ask(fields.stale.unwrap_or_default()),
+        // A second wait would begin after the events that have ended the first.
+        _ if query.after.is_none() && context.is_repeated() => return Err(no_room()),
         wait_ms => Ask::Watch(Watch {
             what: Watched::Locks(query),
             wait_ms,

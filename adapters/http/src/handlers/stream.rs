@@ -10,7 +10,7 @@ use crate::context::{Context, unexpected};
 use crate::cursor::PAGE_DEFAULT;
 use crate::document::{NO_STORE, labelled};
 use crate::lasting::lasting;
-use crate::pages::EventText;
+use crate::pages::{EventText, ViewerKey};
 use crate::params::{EventParams, EventStream, read_since};
 use crate::problem::{Answered, Problem};
 use crate::request::single;
@@ -22,7 +22,7 @@ use bytes::Bytes;
 use std::fmt::Write;
 use std::time::Duration;
 use tenure_core::node::input::{Ask, Watch, Watched};
-use tenure_core::node::output::Reply;
+use tenure_core::node::output::{Failure, Reply};
 use tenure_core::query::{EventId, EventPage, EventQuery};
 use tenure_core::time::ClusterTime;
 use tenure_rt::clock::millis;
@@ -61,12 +61,13 @@ async fn answer(context: Context, fields: Box<EventStream>) -> Answered {
     };
     // If this server cannot serve the listener, it says why now. It could not do so once the stream
     // has begun.
-    let first = ask(&context, &query, Duration::ZERO).await?;
+    let build = |_| first_page(&context, &query, sign);
+    let limit = &context.state().answer_limit;
+    let first = limit.admit(context.zone(), build).await?;
     query.after = Some(first.upto);
     let (pages, more) = mpsc::channel(1);
     drop(spawn(go_on(context, query, sign, pages)));
-    let begin = [RETRY.as_bytes(), &sign.or_events_of(first)].concat();
-    let mut answer = Response::new(Body::from(begin));
+    let mut answer = Response::new(Body::from(first.text));
     let headers = answer.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/event-stream"));
     headers.insert(CACHE_CONTROL, NO_STORE);
@@ -84,25 +85,46 @@ async fn go_on(
     let certificate = context.certificate();
     let client = (context.identity(), context.zone());
     while let Ok(place) = pages.reserve().await {
-        let since = clock::now();
-        // The listener whose request this one shares may have disconnected meanwhile.
-        let asked = async {
-            let silent = clock::now().since(since);
-            ask(&context, &query, SILENCE_MAX.saturating_sub(silent))
-                .await
-                .ok()
-        };
+        let build = |_| next_page(&context, &client, &query);
         let page = select! { biased;
             () = pages.closed() => return,
             _ = certificate.ends() => return,
-            page = context.state().pages.next(&client, &query, asked) => page,
+            page = context.state().answer_limit.admit(context.zone(), build) => page,
         };
-        let Some(page) = page else {
+        let Ok(page) = page else {
             return;
         };
         query.after = Some(page.upto);
         place.send(sign.or_events_of(page));
     }
+}
+
+/// The beginning of the stream, with the events that have happened already.
+async fn first_page(
+    context: &Context,
+    query: &EventQuery,
+    sign: SignOfLife,
+) -> Result<EventText, Problem> {
+    let page = ask(context, query, Duration::ZERO).await?;
+    let text = [RETRY.as_bytes(), &sign.or_events_of(page.clone())].concat();
+    let text = text.into();
+    Ok(EventText { text, ..page })
+}
+
+/// Waits for the next page, together with the listeners at the same position.
+async fn next_page(
+    context: &Context,
+    client: &ViewerKey,
+    query: &EventQuery,
+) -> Result<EventText, Problem> {
+    let since = clock::now();
+    // The listener whose request this one shares may have disconnected meanwhile.
+    let asked = async {
+        let wait = SILENCE_MAX.saturating_sub(clock::now().since(since));
+        ask(context, query, wait).await.ok()
+    };
+    let page = context.state().pages.next(client, query, asked).await;
+    page.ok_or_else(|| Problem::failed(&Failure::Busy))
 }
 
 /// How to tell a listener that nothing happened. Each heartbeat has an ID, which advances the

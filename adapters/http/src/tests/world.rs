@@ -1,6 +1,7 @@
 //! A cluster of one server without a disk, and a node that replies according to a script.
 
 use super::openapi::is_documented;
+use crate::answer_limit::AnswerLimit;
 use crate::context::{AppState, WAIT_MARGIN};
 use crate::gateway::Gateway;
 use crate::handlers::snapshot::BINARY;
@@ -232,6 +233,7 @@ impl World {
             metrics: Arc::new(HttpMetrics::new(registry)),
             survey: Survey::default(),
             pages: Pages::default(),
+            answer_limit: AnswerLimit::new(),
             turns: Turns::default(),
             wait_margin,
             pulse: Pulse::new(wait_margin),
