@@ -12,6 +12,9 @@ use std::io;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker, ready};
 
+/// The largest output buffer that a connection keeps when all is written.
+const KEPT_BYTES_MAX: usize = 32 << 10;
+
 /// The state that both ends share.
 struct DuplexState {
     stream: Stream,
@@ -76,6 +79,7 @@ impl WriteEnd {
         }
         let mut context = Context::from_waker(Waker::noop());
         let written = shared.poll_write(&mut context);
+        shared.free_large_buffer();
         if !matches!(written, Poll::Ready(Ok(()))) || shared.was_congested {
             // The task polls the socket again with its own waker, or sees that the connection is
             // broken or drained.
@@ -127,6 +131,7 @@ impl ReadEnd {
             let mut shared = lock(&self.0);
             let was_drained = shared.is_drained();
             let read = shared.poll_read(context, input);
+            shared.free_large_buffer();
             if shared.is_drained() && !was_drained {
                 context.waker().wake_by_ref();
             }
@@ -147,6 +152,13 @@ impl Drop for ReadEnd {
 impl DuplexState {
     fn is_drained(&self) -> bool {
         self.was_congested && self.output.is_empty()
+    }
+
+    /// Otherwise each idle connection would keep the memory of its largest answer.
+    fn free_large_buffer(&mut self) {
+        if self.output.is_empty() && self.output.try_reclaim(KEPT_BYTES_MAX + 1) {
+            self.output = BytesMut::new();
+        }
     }
 
     fn poll_write(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {

@@ -167,6 +167,7 @@ fn what_is_said_leaves_at_once_and_the_rest_is_left_to_the_task() {
             read += b.read(&mut input).await.expect("the rest comes");
         }
         assert_eq!(read, much.len());
+        assert!(writer.say(|out| assert!(!out.try_reclaim(1 << 20), "the buffer is kept")));
         writer.hang_up();
         let end = task.await.expect("the task lives");
         let kind = end.map_err(|error| error.kind());
