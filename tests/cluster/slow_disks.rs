@@ -158,6 +158,17 @@ fn slow_disks_elect_a_leader_and_keep_it() {
     }
 }
 
+/// The election takes eight syncs, which is longer than all attempts of the command.
+#[test]
+fn a_leader_transfer_waits_for_a_slow_election() {
+    let (mut members, [leader, ..]) = start();
+    (1..=3).for_each(|member| set_sync_ms(&members, member, 700));
+    keeps_a_leader(&members, leader, "slow");
+    let to = members.leader(CASE_PATIENCE) % 3 + 1;
+    let said = members.operate(&["transfer", &to.to_string()], &[]);
+    assert_eq!(said, format!("Server {to} leads.\n"));
+}
+
 /// The disk was fast, so the sync that hangs is one of the node's own thread.
 #[test]
 fn a_leader_whose_disk_hangs_steps_aside_and_still_answers() {

@@ -10,14 +10,17 @@ use crate::table::TablePrinter;
 use crate::web::{self, Ask};
 use serde_json::Value;
 use std::time::Duration;
+use tenure_core::limits::DISK_PATIENCE;
 use tenure_core::time::HostTime;
 use tenure_core::values::{Address, Invitation, Span};
 use tenure_rt::clock;
 use tenure_server::ask::text_at;
 
-/// How long to wait for a leader transfer. A leader gives up after 0.3 s, and an election takes
-/// less than 1 s.
+/// How long to wait for a leader transfer to begin. A leader gives up after 0.3 s.
 const TRANSFER_PATIENCE: Duration = Duration::from_millis(1_500);
+/// How much longer to wait while a server knows no leader. A slow disk may delay the promise of the
+/// candidate, and then those of the voters.
+const ELECTION_PATIENCE: Duration = DISK_PATIENCE.saturating_mul(2);
 /// How often to ask for a transfer to a named server. A leader refuses one that has not acknowledged
 /// its log yet, as just after a start or an election.
 const TRANSFER_ATTEMPTS: u32 = 3;
@@ -147,13 +150,14 @@ async fn transfer(to: Option<u64>, service: &Service) -> Result<(), Exit> {
     let form: Vec<_> = id.iter().map(|id| ("to", id.as_str())).collect();
     // Without `to`, a second request could move the lead twice.
     let mut attempts = if to.is_some() { TRANSFER_ATTEMPTS } else { 1 };
+    let end = clock::now().plus(ELECTION_PATIENCE);
     loop {
         let asked = web::post(service, "/v1/cluster:transfer-leader", &form).await?;
         let before = asked["leader"].as_u64();
         let deadline = clock::now().plus(TRANSFER_PATIENCE);
         attempts -= 1;
         match new_leader(service, to, before, before, deadline).await {
-            Err(exit) if exit.code == Code::Refused && attempts > 0 => {}
+            Err(exit) if exit.code == Code::Refused && attempts > 0 && clock::now() < end => {}
             ended => return ended,
         }
     }
@@ -172,14 +176,25 @@ async fn new_leader(
         Some(_) => now == to,
         None => now.is_some() && before.is_some() && now != before,
     };
+    let (mut look_at, end) = (deadline, deadline.plus(ELECTION_PATIENCE));
     while !is_done(now) {
-        if clock::now() >= deadline {
-            return Err(Exit::refused(stays(to, now)));
+        if clock::now() >= look_at {
+            if clock::now() >= end || !may_change(service, now).await {
+                return Err(Exit::refused(stays(to, now)));
+            }
+            look_at = clock::now().plus(TRANSFER_PATIENCE);
         }
         clock::sleep(LOOK_EVERY).await;
         now = leader(service).await?;
     }
     print::line(format!("Server {} leads.", now.unwrap_or_default()))
+}
+
+/// Whether a server does not follow `leader`, as in an election.
+async fn may_change(service: &Service, leader: Option<u64>) -> bool {
+    let addresses = web::addresses(service).await.unwrap_or_default();
+    let servers = ClusterState::ask(&addresses).await.unwrap_or_default();
+    leader.is_none() || servers.up().any(|(_, status)| status.leader != leader)
 }
 
 async fn leader(service: &Service) -> Result<Option<u64>, Exit> {
