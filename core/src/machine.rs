@@ -21,7 +21,7 @@
 //! | `operate`, `dedup`, `plan`, `dry_run` | what a command does, once |
 //! | `hold`, `wait_queue`, `session`, `metadata`, and one file for each further feature | the rules of locks |
 //! | `limit`, `work_queue`, `indirect`, `selector` | limits and work queues, whose locks the server finds |
-//! | `expiry`, `left_over`, `turns`, `settle`, `budget`, `cost` | what ends by time, and how much one entry does |
+//! | `expiry`, `left_over`, `recheck`, `turns`, `settle`, `budget`, `cost` | what ends by time, and how much one entry does |
 //! | `state`, `store` | the records, and the parts that own their tables |
 //! | `view`, `session_list`, `history`, `read_budget` | what queries read, and how their work is counted |
 //! | `snapshot`, `digest`, `audit` | the state as bytes, as a hash, and its invariants |
@@ -43,6 +43,7 @@ use history::Histories;
 use index::Hasher;
 use left_over::LeftOver;
 use level::{Level, Upgrade};
+use recheck::Recheck;
 use snapshot::Schedule;
 use state::{Grace, Lock, Zone};
 use store::{Grants, Items, Locks, Metadata, Queues, Requests, Rules, Sessions, Tickets, Users};
@@ -94,6 +95,7 @@ mod position;
 mod queue_key;
 mod quota;
 mod read_budget;
+mod recheck;
 mod reenter;
 mod renewal;
 mod revoke;
@@ -270,6 +272,7 @@ pub struct Machine {
     zones: BTreeMap<ZoneId, Zone>,
     command_ids: BTreeMap<NodeId, AppliedCommands>,
     work: LeftOver,
+    recheck: Option<Recheck>,
     budget: WorkBudget,
     snapshots: Schedule,
 
@@ -495,7 +498,7 @@ impl Machine {
     /// When the next entry is due at the latest, in agreed time. It is due at once if work is left
     /// over.
     pub fn next_deadline(&self) -> Option<ClusterTime> {
-        if !self.work.is_empty() {
+        if !self.work.is_empty() || self.recheck.is_some() {
             return Some(self.stamp);
         }
         Some(self.due_at(self.first_due(None)?).max(self.stamp))

@@ -208,6 +208,7 @@ impl Machine {
     /// Whether a claim still waits. If its offer has just ended, or its server has left the cluster,
     /// it is first passed over.
     pub(super) fn still_waits(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) -> bool {
+        self.recheck_early(at);
         let ticket = self.tickets.at(at);
         if self.is_ticket_alive(ticket) {
             return true;
@@ -366,12 +367,10 @@ impl Machine {
 
     /// Handles claims of servers that may have left the cluster. The deadline of a claim without a
     /// client passes at once. So the next entries end it or pass it over, in pieces.
-    pub(super) fn leave_removed(&mut self, now: ClusterTime) {
-        let all = self.tickets.iter();
-        let waiting = all.filter(|(_, ticket)| !ticket.offered && ticket.needs_caller());
-        let waiting: Vec<Ref<Ticket>> = waiting.map(|(at, _)| at).collect();
-        for at in waiting {
-            if !self.has_callers(at) {
+    pub(super) fn leave_removed(&mut self, claims: &[Ref<Ticket>], now: ClusterTime) {
+        for &at in claims {
+            let ticket = self.tickets.at(at);
+            if !ticket.offered && ticket.needs_caller() && !self.has_callers(at) {
                 self.tickets
                     .change(at, |ticket| ticket.deadline = ticket.deadline.min(now));
             }

@@ -7,6 +7,7 @@ use super::level::Level;
 use super::{Machine, Origin};
 use crate::config::{Admission, ConfigVersion, Refused, Shared};
 use crate::time::ClusterTime;
+use alloc::vec::Vec;
 
 impl Machine {
     /// Applies a change if the configuration is the expected one. This makes a change happen only
@@ -22,6 +23,7 @@ impl Machine {
             Ok((mark, next)) => {
                 if let Some(next) = next {
                     self.go_by(next, self.stamp);
+                    self.continue_recheck();
                 }
                 Answer::Configured { mark }
             }
@@ -31,14 +33,16 @@ impl Machine {
 
     /// Replaces the shared configuration at the time `now`.
     pub(super) fn go_by(&mut self, next: Shared, now: ClusterTime) {
-        let has_other_members = next.members() != self.shared.members();
-        let has_other_rights = next.rights() != self.shared.rights();
-        self.shared = next;
-        if has_other_members && self.level >= Level::IN_TIME {
-            self.leave_removed(now);
+        let old = core::mem::replace(&mut self.shared, next);
+        if self.level >= Level::SENDER_TIME {
+            return self.plan_recheck(&old);
         }
-        if has_other_rights {
-            self.end_forbidden_waits(now);
+        let all = |machine: &Self| Vec::from_iter(machine.tickets.iter().map(|(at, _)| at));
+        if old.members() != self.shared.members() && self.level >= Level::IN_TIME {
+            self.leave_removed(&all(self), now);
+        }
+        if old.rights() != self.shared.rights() {
+            self.end_forbidden_waits(&all(self), now);
         }
     }
 

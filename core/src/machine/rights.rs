@@ -67,28 +67,39 @@ impl Machine {
         (!reach.has_all()).then_some(reach)
     }
 
-    /// Ends the waits for locks that their users may no longer have. Otherwise a session would get
-    /// such a lock, and could not be kept alive with it.
-    pub(super) fn end_forbidden_waits(&mut self, now: ClusterTime) {
+    /// Whether a claim is for a lock outside of `reach`.
+    fn wants_more_than(&self, ticket: &Ticket, reach: &Reach<'_>) -> bool {
+        // A claim for any of several locks returns to the others if its offer ends.
+        let others = ticket.callers.iter().flat_map(|callers| &callers.others);
+        let others = others.map(|part| part.key.as_bytes());
+        let mut locks = self.locks_wanted(ticket).chain(others);
+        locks.any(|lock| !reach.has(lock))
+    }
+
+    /// Whether a claim is about to end, because its user has lost the right for it.
+    pub(super) fn has_lost_right(&self, ticket: &Ticket) -> bool {
+        let user = self.user_of_claim(ticket);
+        let user = user.filter(|_| self.awaits_recheck(ticket));
+        let reach = user.and_then(|user| self.reach_of(user.zone, &user.name, Verb::Lock));
+        reach.is_some_and(|reach| self.wants_more_than(ticket, &reach))
+    }
+
+    /// Ends those of `claims` that wait for locks which their users may no longer have. Otherwise a
+    /// session would get such a lock, and could not be kept alive with it.
+    pub(super) fn end_forbidden_waits(&mut self, claims: &[Ref<Ticket>], now: ClusterTime) {
         let mut reaches = BTreeMap::new();
-        let mut is_forbidden = |ticket: &Ticket| {
+        let is_forbidden = |at: &Ref<Ticket>| {
+            let ticket = self.tickets.at(*at);
             let Some(user) = self.user_of_claim(ticket) else {
                 return false;
             };
             let reach = reaches.entry((user.zone, &user.name));
             let reach = reach.or_insert_with(|| self.reach_of(user.zone, &user.name, Verb::Lock));
-            let Some(reach) = reach else {
-                return false;
-            };
-            // A claim for any of several locks returns to the others if its offer ends.
-            let others = ticket.callers.iter().flat_map(|callers| &callers.others);
-            let others = others.map(|part| part.key.as_bytes());
-            let mut locks = self.locks_wanted(ticket).chain(others);
-            locks.any(|lock| !reach.has(lock))
+            reach
+                .as_ref()
+                .is_some_and(|reach| self.wants_more_than(ticket, reach))
         };
-        let all = self.tickets.iter();
-        let forbidden = all.filter(|(_, ticket)| is_forbidden(ticket));
-        let forbidden: Vec<Ref<Ticket>> = forbidden.map(|(at, _)| at).collect();
+        let forbidden: Vec<Ref<Ticket>> = claims.iter().copied().filter(is_forbidden).collect();
         // The end of each ticket wakes its locks later.
         let woken = self.woken.len();
         for at in forbidden {

@@ -37,6 +37,7 @@ mod limited;
 mod modes;
 mod once;
 mod quota;
+mod recheck;
 mod reenter;
 mod renewal;
 mod revoke;

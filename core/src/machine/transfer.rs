@@ -68,6 +68,7 @@ impl Machine {
         let ticket = self.tickets.at(ticket_at);
         let waits = self.is_ticket_alive(ticket) && !ticket.offered && ticket.converts().is_none();
         let waits = waits && ticket.asked().is_none(); // its limits would not be checked
+        let waits = waits && !self.has_lost_right(ticket);
         let passed = |wanted: Wanted| Wanted {
             old: self.grants.packed_mode_of(grant, wanted.lock),
             ..wanted

@@ -38,6 +38,7 @@ impl Machine {
             self.work_off(events);
             self.expire(None, events);
         } else {
+            self.continue_recheck();
             self.budget.limit_keys(EXPIRY_BATCH_MIN + commands);
             self.take_turns(slot, events);
             // Otherwise the backlog of one zone would defer what the commands of all others cause.

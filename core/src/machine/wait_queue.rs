@@ -164,6 +164,7 @@ impl Machine {
             return;
         };
         let at = self.queues.entry(front).ticket;
+        self.recheck_early(at);
         let ticket = self.tickets.at(at);
         let alive = self.is_ticket_alive(ticket);
         if alive && ticket.is_passed_over() {

@@ -58,6 +58,8 @@ pub(super) struct PendingCommands {
     tickets_by_tag: BTreeMap<Tag, TicketId>,
     /// The rights of the waiting callers from here on must be checked again.
     unchecked: Option<Bound<Tag>>,
+    /// Whether those of all must be checked once more after that.
+    checks_again: bool,
     /// Tickets of callers that disconnected and hold nothing. The end of each ticket is on its way
     /// to the log, but a confirm of this server may come first. Each has the client, to recognize a
     /// retry of its request.

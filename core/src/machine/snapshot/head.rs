@@ -4,18 +4,19 @@
 use super::form::{ReadResult, Reader, SnapshotReadError, Writer};
 use crate::config::Shared;
 use crate::entry::Start;
-use crate::ids::{Ballot, Boot, Epoch, Fence, NodeId, Round, SessionId, Slot, ZoneId};
+use crate::ids::{Ballot, Boot, Epoch, Fence, NodeId, Round, SessionId, Slot, TicketId, ZoneId};
 use crate::limits::{CONFIG_BYTES_MAX, KILLED_TOLD_MAX};
 use crate::machine::applied_commands::AppliedCommands;
 use crate::machine::level::Level;
+use crate::machine::recheck::Recheck;
 use crate::machine::state::{Grace, Work, Zone};
 use crate::machine::{Machine, SLOT_MAX, u64_of};
 use crate::time::ClusterTime;
 use alloc::collections::VecDeque;
 
 /// The version of the content, its first two bytes. Any change of the format gets a new version,
-/// and what a release wrote can still be read. Version 13 has the numbers of renewals, and what
-/// the searches for channels remember.
+/// and what a release wrote can still be read. Version 13 has the numbers of renewals, what
+/// the searches for channels remember, and a pass over the waiting claims.
 pub(super) const VERSION: u16 = 13;
 /// The version with the tables of limits and items. A cluster at the second level writes it.
 const VERSION_WITH_ITEMS: u16 = 12;
@@ -28,6 +29,8 @@ const VERSION_OF_FIRST_LEVEL: u16 = 10;
 /// The bits of a server's applied commands are written in groups of this many words, each with a
 /// mask before it.
 const MASKED: usize = 64;
+/// Marks a pass over the waiting claims, which can only be the first item of work.
+const RECHECK: u8 = 9;
 
 /// The version in which a machine is written.
 pub(super) fn version_of(machine: &Machine) -> u16 {
@@ -69,7 +72,8 @@ pub(super) fn put_all(to: &mut Writer<'_>, machine: &Machine) {
         to.u64(node.get());
         put_command_id(to, window, !is_first);
     }
-    to.count(machine.work.len());
+    to.count(usize::from(machine.recheck.is_some()) + machine.work.len());
+    machine.recheck.iter().for_each(|it| put_recheck(to, it));
     machine.work.iter().for_each(|work| put_work(to, *work));
 }
 
@@ -243,11 +247,35 @@ fn put_work(to: &mut Writer<'_>, work: Work) {
     }
 }
 
+fn put_recheck(to: &mut Writer<'_>, recheck: &Recheck) {
+    to.u8(RECHECK);
+    to.bool(recheck.rights);
+    to.bool(recheck.servers);
+    to.u64(recheck.before.get());
+    to.u32(recheck.after.0.get());
+    to.u64(recheck.after.1.get());
+    to.bool(recheck.again);
+}
+
+fn take_recheck(from: &mut Reader<'_>) -> ReadResult<Recheck> {
+    Ok(Recheck {
+        rights: from.bool()?,
+        servers: from.bool()?,
+        before: TicketId::new(from.u64()?),
+        after: (ZoneId::new(from.u32()?), TicketId::new(from.u64()?)),
+        again: from.bool()?,
+    })
+}
+
 /// Reads one item of pending work. Items are in the order in which they will be done.
 pub(super) fn take_work(from: &mut Reader<'_>, machine: &mut Machine) -> ReadResult<()> {
     let work = match from.u8()? {
         1 => Work::Queue(from.name()?),
         2 => Work::Session(from.name()?),
+        RECHECK if from.version >= 13 && machine.recheck.is_none() && machine.work.is_empty() => {
+            machine.recheck = Some(take_recheck(from)?);
+            return Ok(());
+        }
         other => return from.bad(1, "a kind of work, 1 or 2", other.into()),
     };
     machine.work.push(ZoneId::default(), work);

@@ -32,9 +32,11 @@ pub(in crate::node) struct AbandonedTicket {
 }
 
 impl PendingCommands {
-    /// Notes that the rights of all callers that wait for a ticket must be checked again.
-    pub(in crate::node) const fn mark_unchecked(&mut self) {
-        self.unchecked = Some(Unbounded);
+    /// Notes that the rights of all callers that wait for a ticket must be checked again. A pass that has
+    /// begun goes on first, or many changes would keep it from the last callers.
+    pub(in crate::node) fn mark_unchecked(&mut self) {
+        self.checks_again = self.unchecked.is_some();
+        self.unchecked.get_or_insert(Unbounded);
     }
 
     pub(in crate::node) const fn has_unchecked(&self) -> bool {
@@ -48,6 +50,9 @@ impl PendingCommands {
         let taken: Vec<_> = all.take(most).map(|(tag, id)| (*tag, *id)).collect();
         let last = taken.last().filter(|_| taken.len() == most);
         self.unchecked = last.map(|(tag, _)| Excluded(*tag));
+        if self.unchecked.is_none() && core::mem::take(&mut self.checks_again) {
+            self.unchecked = Some(Unbounded);
+        }
         taken
     }
 

@@ -71,3 +71,21 @@ fn a_large_session_is_kept_alive_only_with_the_right_for_each_of_its_locks() {
     disallow(&mut world, "deploy/*");
     assert!(!is_kept(&mut world), "old locks are checked again");
 }
+
+#[test]
+fn further_changes_of_rights_do_not_keep_the_last_waiter_from_its_check() {
+    let mut world = world();
+    granted(&mut world, "", acquire("deploy/prod", 0));
+    for _ in 0..8 * DISMISSALS_MAX {
+        world.ask(1, Client::None, acquire("deploy/prod", 60_000));
+    }
+    world.principal = key_of("lock");
+    let last = world.ask(1, Client::None, acquire("deploy/prod", 60_000));
+    world.principal = Principal::Local;
+    for _ in 0..10 {
+        let seen = world.nodes[&1].machine.shared().mark().change;
+        let change = waiting::only_another_key("lock");
+        world.ask(1, Client::None, configured(seen, change));
+    }
+    assert!(matches!(world.reply(last), Some(Reply::Failed(_))));
+}
