@@ -357,7 +357,7 @@ impl Node {
             self.digests.wake_at(),
             self.watches.wake_at(),
             self.dismissal_wake_at(),
-            self.is_reauthorizing().then_some(self.now),
+            self.rights_wake_at(),
             self.levels_wake_at(),
             self.expiry_wake_at(),
         ];
@@ -480,6 +480,7 @@ impl Node {
         self.tick_applying();
         self.tick_leader();
         self.continue_reauthorizing();
+        self.continue_session_checks();
         self.tick_pending();
         self.tick_reads();
         self.tick_digests();

@@ -92,6 +92,9 @@ const VALID: u16 = 26;
 const CHECKED: u16 = 29;
 /// The same envelope for a renewal that names its predecessor.
 const FOLLOWING: u16 = 38;
+/// The same envelope for the kill of a session, with the fence up to which it was checked.
+const CHECKED_UP_TO: u16 = 39;
+const ENVELOPES: [u16; 4] = [VALID, CHECKED, FOLLOWING, CHECKED_UP_TO];
 
 /// Defines how operations are encoded and decoded. Each row has the number of a format, the
 /// operations that it is for, and their values in the order of the body. The operations are a
@@ -156,17 +159,23 @@ pub fn encode(command: &Command) -> Bytes {
         let mut valid = Vec::with_capacity(body.len() + 32);
         command.validity.until.put(&mut valid);
         command.validity.follows.put(&mut valid);
-        let envelope = match (command.validity.renewal, command.validity.checked) {
-            (Some(renewal), checked) => {
+        let (renewal, fence) = (command.validity.renewal, command.validity.checked_fence);
+        let envelope = match (renewal, fence, command.validity.checked) {
+            (Some(renewal), _, checked) => {
                 renewal.put(&mut valid);
                 checked.put(&mut valid);
                 FOLLOWING
             }
-            (None, Some(checked)) => {
+            (None, Some(fence), checked) => {
+                checked.put(&mut valid);
+                fence.put(&mut valid);
+                CHECKED_UP_TO
+            }
+            (None, None, Some(checked)) => {
                 checked.put(&mut valid);
                 CHECKED
             }
-            (None, None) => VALID,
+            (None, None, None) => VALID,
         };
         number.put(&mut valid);
         put_bytes(&body, &mut valid);
@@ -218,9 +227,9 @@ pub fn decode_header(command: &Bytes) -> Result<Header, CodecError> {
         body: LogField::take(&mut from)?,
     };
     from.end()?;
-    if matches!(header.number, VALID | CHECKED | FOLLOWING)
+    if ENVELOPES.contains(&header.number)
         && let Ok((validity, number, body)) = decode_valid(header.number, &header.body)
-        && !matches!(number, VALID | CHECKED | FOLLOWING)
+        && !ENVELOPES.contains(&number)
     {
         (header.validity, header.number, header.body) = (validity, number, body);
     }
@@ -236,10 +245,13 @@ fn decode_valid(number: u16, body: &Bytes) -> Result<(Validity, u16, Bytes), Cod
             .then(|| LogField::take(&mut from))
             .transpose()?,
         checked: match number {
-            FOLLOWING => LogField::take(&mut from)?,
+            FOLLOWING | CHECKED_UP_TO => LogField::take(&mut from)?,
             CHECKED => Some(LogField::take(&mut from)?),
             _ => None,
         },
+        checked_fence: (number == CHECKED_UP_TO)
+            .then(|| LogField::take(&mut from))
+            .transpose()?,
     };
     let command = (
         validity,

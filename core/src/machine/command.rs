@@ -62,6 +62,9 @@ pub struct Validity {
     /// The configuration by which the server checked the rights of a user. The command is outdated
     /// if users or rights have changed since.
     pub checked: Option<ChangeId>,
+    /// From `Level::SENDER_TIME` on, for the kill of a large session: the server has checked the
+    /// user's rights for the grants up to this fence.
+    pub checked_fence: Option<Fence>,
 }
 
 impl Validity {
@@ -71,6 +74,7 @@ impl Validity {
         follows: None,
         renewal: None,
         checked: None,
+        checked_fence: None,
     };
 }
 

@@ -6,11 +6,11 @@
 //! checks the request again, and proposes it again if it is still allowed. The log could not check it
 //! alone: it knows the user, but not the API key.
 
+use super::Machine;
 use super::command::{Command, Operation};
 use super::level::Level;
 use super::state::Ticket;
 use super::table::Ref;
-use super::{Found, Machine};
 use crate::config::{Enforcement, Reach, Verb};
 use crate::ids::{ChangeId, ZoneId};
 use crate::limits::CONFIG_HISTORY_MAX;
@@ -45,16 +45,21 @@ impl Machine {
     }
 
     /// Whether a command ends a session that has taken a lock, since the server's check, which the
-    /// user may not take from it.
+    /// user may not take from it. In a large session, an older grant that has joined it since is not
+    /// checked: no client knows of that one (`undelivered.rs`).
     fn kills_too_much(&self, command: &Command) -> bool {
         let Operation::Kill(kill) = &command.operation else {
             return false;
         };
-        let reach = self.reach_of(command.zone, &command.principal, Verb::Force);
-        let session = Found::Session(kill.session);
-        let other =
-            |reach: Reach<'_>| self.lock_besides(command.zone, session, |lock| reach.has(lock));
-        reach.and_then(other).is_some()
+        let Some(reach) = self.reach_of(command.zone, &command.principal, Verb::Force) else {
+            return false;
+        };
+        let (session, checked) = ((command.zone, kill.session), command.validity.checked_fence);
+        let grants = self.keys_held_down_from(session, None);
+        let grants = grants.take_while(|(fence, _)| Some(*fence) > checked);
+        let held = grants.flat_map(|(_, keys)| keys);
+        let mut locks = held.chain(self.keys_wanted_in(session));
+        locks.any(|lock| !reach.has(lock))
     }
 
     /// The locks of a zone for which a user has a right. None if there is no limit.

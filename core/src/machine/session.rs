@@ -63,6 +63,7 @@ impl Machine {
             connections: grace_ms.map(connections).map(Box::new),
             threads,
             ending: None,
+            late_joins: 0,
         });
         Ok(Answer::SessionOpened {
             session: id,

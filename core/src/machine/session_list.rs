@@ -121,21 +121,26 @@ impl Machine {
         grants.map(|grant| (grant.fence, self.locks_held(grant)))
     }
 
-    /// The fences and keys of the grants of a session above a fence, the newest first.
-    pub(crate) fn keys_held_since(
+    /// The fences and keys of the grants of a session, from the one with the fence `first` down to the
+    /// oldest. If it has no such grant, from the newest.
+    pub(crate) fn keys_held_down_from(
         &self,
         (zone, id): (ZoneId, SessionId),
-        since: Fence,
+        first: Option<Fence>,
     ) -> impl Iterator<Item = (Fence, impl Iterator<Item = &[u8]>)> {
-        let session = self.session_of(zone, id).map(|at| self.sessions.at(at));
-        let grants = session.into_iter().flat_map(|of| self.grants.newest_of(of));
-        let grants = grants.take_while(move |grant| grant.fence > since);
+        let session = self.session_of(zone, id);
+        let first = first.and_then(|fence| self.grants.named(zone, &fence));
+        let first = first.filter(|at| self.grants.at(*at).session() == session);
+        let session = session.map(|at| self.sessions.at(at)).into_iter();
+        let grants = session.flat_map(move |of| self.grants.down_from(of, first));
         grants.map(|grant| (grant.fence, self.locks_held(grant)))
     }
 
-    /// A number that changes when a session gets a grant that may be older than its others.
-    pub(crate) const fn late_joins(&self) -> u64 {
-        self.grants.late_joins()
+    /// A number that changes when a session gets a grant that may be older than its others. A restored
+    /// machine counts anew.
+    pub(crate) fn late_joins(&self, (zone, id): (ZoneId, SessionId)) -> u64 {
+        let session = self.sessions.get(zone, &id);
+        session.map_or(0, |session| session.late_joins)
     }
 
     /// The keys that the waiting claims of a session named.

@@ -264,6 +264,8 @@ pub(super) struct Session {
     pub(super) threads: bool,
     /// Set when the session has ended and what it had is being removed.
     pub(super) ending: Option<Ending>,
+    /// How many grants have joined it after they were made. This is no part of the agreed state.
+    pub(super) late_joins: u64,
 }
 
 /// How a session ended.

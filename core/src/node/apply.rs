@@ -354,6 +354,7 @@ impl Node {
         self.reads.gone(tag);
         self.watches.gone(tag);
         self.backups.gone(tag);
+        self.checked_sessions.gone(tag);
         let Some(abandoned) = self.pending.gone(tag, returns) else {
             return;
         };

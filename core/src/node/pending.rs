@@ -515,6 +515,7 @@ impl Node {
         }
         self.leave_skipped();
         self.say_unknown(unknown);
+        self.checked_sessions.forget();
         self.reauthorize_waiters();
     }
 

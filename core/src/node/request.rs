@@ -48,7 +48,6 @@ impl Node {
 
     fn accept(&mut self, tag: Tag, request: Request) -> Result<(), Stop> {
         self.check_arrival(&request)?;
-        self.check_new_grants(&request);
         let deadline = self.deadline(&request);
         let user = if deadline == Deadline::MISSED {
             self.authorize_unlogged(&request)?
@@ -84,6 +83,7 @@ impl Node {
             Stop::Failed(failure) => Reply::Failed(failure),
             Stop::Said(reply) => *reply,
             Stop::UnknownNumber(request) => return self.catch_up(tag, request),
+            Stop::Unchecked(request) => return self.await_check(tag, request),
             Stop::Wrong(of) => {
                 self.note_wrong(zone, of);
                 Reply::Failed(Failure::BadProof)
@@ -343,6 +343,7 @@ impl Node {
             follows: (renews && !counts_renewals).then_some(ClusterTime::ZERO),
             renewal: caller.follows.filter(|_| renews && counts_renewals),
             checked: caller.to_check.is_some().then_some(known),
+            checked_fence: self.checked_fence(command),
         }
     }
 
@@ -429,6 +430,8 @@ pub(super) enum Stop {
     Said(Box<Reply>),
     /// The request names a ticket, session or fence that this server does not know yet.
     UnknownNumber(Box<Request>),
+    /// The request needs rights for many locks of a session, which are checked in later rounds.
+    Unchecked(Box<Request>),
     /// The proof that the caller showed is wrong.
     Wrong(Guessed),
 }

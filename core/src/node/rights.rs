@@ -191,6 +191,7 @@ impl Request {
 impl Node {
     /// Returns the user's name for the log, or the answer that refuses the request.
     pub(super) fn authorize(&mut self, request: &Request) -> Result<Bytes, Stop> {
+        self.check_session(request)?;
         let is_of_users = request.is_of_users();
         let may_be_outdated = is_of_users && !self.knows_users();
         let is_stale = matches!(request.ask, Ask::Stale(_));
@@ -351,7 +352,7 @@ impl Node {
         ask: &Ask,
     ) -> Option<(DeniedTarget, Option<Reply>)> {
         let (found, lock) = found.into_iter().find_map(|found| {
-            let lock = self.lock_beyond((decided_as(user, ask), reach), zone, found);
+            let lock = self.lock_beyond(reach, zone, found);
             let is_beyond = lock.is_some() || self.is_idle_session(zone, found);
             (is_beyond && self.knows((identity, zone), found, ask)).then_some((found, lock))
         })?;

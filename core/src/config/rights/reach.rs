@@ -1,6 +1,7 @@
 //! Finds the locks that a user's rights cover. `node::rights` decides by it about each request.
 
 use super::{Locks, ROOT, Right, Rights, Rule, SERVER, Verb};
+use crate::hash::hash64_after;
 use crate::ids::ZoneId;
 use alloc::vec::Vec;
 
@@ -32,6 +33,19 @@ impl Reach<'_> {
     /// The most patterns with which [`Self::has`] compares a lock.
     pub(crate) const fn patterns(&self) -> usize {
         if self.is_all { 0 } else { self.some.len() }
+    }
+
+    /// A hash of its patterns.
+    pub(crate) fn fingerprint(&self) -> u64 {
+        self.some.iter().fold(self.is_all.into(), |hash, locks| {
+            let (kind, bytes) = match locks {
+                Locks::All => (0, &[][..]),
+                Locks::Under(bytes) => (1, bytes.as_slice()),
+                Locks::One(bytes) => (2, bytes.as_slice()),
+                Locks::With(bytes) => (3, bytes.as_slice()),
+            };
+            hash64_after(hash64_after(hash, &[kind]), bytes)
+        })
     }
 
     /// Whether it includes all locks.

@@ -71,6 +71,7 @@ impl SnapshotRecord for Session {
             deadline,
             done_through,
             ending,
+            late_joins: 0,
             threads: state & THREADS != 0,
             owner: if is_owned { take_owner(from)? } else { 0 },
             connections: is_connected.then(|| take_connections(from)).transpose()?,

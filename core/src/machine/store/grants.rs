@@ -24,8 +24,6 @@ pub(in crate::machine) struct Grants {
     reentrant: Index<Hold>,
     /// The number of holds.
     held: PerZone,
-    /// How many grants joined a session after they were made. It is no part of the state.
-    late_joins: u64,
 }
 
 tables!(Grants in grants: NamedTable<Grant> { Grant in table, Hold in holds });
@@ -121,13 +119,21 @@ impl Grants {
         holds.map(|hold| (self.table.at(hold.grant), hold))
     }
 
-    /// The grants of a session, the newest first.
-    pub(crate) fn newest_of(&self, session: &Session) -> impl Iterator<Item = &Grant> {
-        let before = |at: Ref<Grant>| match self.table.at(at).expiry()? {
+    /// The grants of a session from one of them, or from the newest, down to the oldest.
+    pub(crate) fn down_from(
+        &self,
+        session: &Session,
+        first: Option<Ref<Grant>>,
+    ) -> impl Iterator<Item = &Grant> {
+        let before = move |at: Ref<Grant>| match self.table.at(at).expiry()? {
             Expiry::Session { beside, .. } => Some(beside.prev),
             Expiry::Lease(_) | Expiry::Static { .. } => None,
         };
-        list::members(session.grants.and_then(before), before).map(|at| self.table.at(at))
+        let oldest = session.grants;
+        let next =
+            move |at: &Ref<Grant>| Some(*at).filter(|at| Some(*at) != oldest).and_then(before);
+        let first = first.or_else(|| oldest.and_then(before));
+        successors(first, next).map(|at| self.table.at(at))
     }
 
     /// The grants of a session, in the order of their fences.
@@ -190,12 +196,10 @@ impl Grants {
     /// Adds a grant to the ring of its session, if it has one. The search for its position begins at
     /// the end, where a new grant belongs.
     pub(crate) fn join_session(&mut self, at: Ref<Grant>, sessions: &mut Sessions) {
-        self.late_joins += 1;
+        if let Some(session) = self.table.at(at).session() {
+            sessions.at_mut(session).late_joins += 1;
+        }
         self.enlist(at, sessions);
-    }
-
-    pub(crate) const fn late_joins(&self) -> u64 {
-        self.late_joins
     }
 
     fn enlist(&mut self, at: Ref<Grant>, sessions: &mut Sessions) {
@@ -314,7 +318,7 @@ impl Grants {
         grants.sort_unstable_by_key(|(fence, at)| (*fence, at.raw()));
         for (_, at) in grants {
             self.set_timer(at);
-            self.join_session(at, sessions);
+            self.enlist(at, sessions);
         }
         let holds = self.holds.iter();
         let holds = holds.map(|(at, hold)| (self.table.at(hold.grant).fence, hold.lock, at));

@@ -107,6 +107,7 @@ fn the_named_renewal_has_a_format_of_its_own_in_the_log() {
             follows: None,
             renewal: Some(2),
             checked: checked.map(crate::ids::ChangeId::new),
+            checked_fence: None,
         };
         let operation = renew("a", Fence::new(3), Some(500));
         let bytes = world.encode(validity, Client::None, operation);

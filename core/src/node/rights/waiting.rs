@@ -9,7 +9,7 @@ use crate::machine::answer::{Answer, Event, Refusal};
 use crate::node::output::Failure;
 
 use crate::node::{Node, Proofs, Secrets};
-use crate::time::ClusterTime;
+use crate::time::{ClusterTime, HostTime};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -55,7 +55,12 @@ impl Node {
         self.pending.has_unchecked()
     }
 
-    /// Checks some of those callers.
+    /// At once, while callers or the locks of a session are left to be checked.
+    pub(in crate::node) fn rights_wake_at(&self) -> Option<HostTime> {
+        (self.is_reauthorizing() || self.checked_sessions.has_requests()).then_some(self.now)
+    }
+
+    /// Checks some of the waiting callers.
     pub(in crate::node) fn continue_reauthorizing(&mut self) {
         let unchecked = self.pending.take_unchecked(DISMISSALS_MAX);
         let mut reaches = BTreeMap::new();

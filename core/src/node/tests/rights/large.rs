@@ -89,3 +89,79 @@ fn further_changes_of_rights_do_not_keep_the_last_waiter_from_its_check() {
     }
     assert!(matches!(world.reply(last), Some(Reply::Failed(_))));
 }
+
+/// The locks of the large session.
+const LOCKS: u64 = 20_000;
+
+fn claim_in(world: &mut World, id: SessionId, n: u64, name: &str) -> Input {
+    let client = Client::Session {
+        id,
+        seq: RequestSeq::new(n + 1),
+        done_through: RequestSeq::new(n),
+    };
+    let claim = Acquire::of(Parts::one(path(name), Mode::Exclusive), Life::Session);
+    world.request(client, Ask::Acquire(claim)).1
+}
+
+/// A session that holds `oldest`, and then many locks of `deploy/*`.
+fn large_session(oldest: &str) -> (World, SessionId) {
+    let mut world = world();
+    let session = waiting::open(&mut world, "", true);
+    for n in 0..LOCKS {
+        let name = format!("deploy/{n}");
+        let input = claim_in(&mut world, session, n, if n == 0 { oldest } else { &name });
+        world.gathered.push_back(input);
+        if n % 100 == 99 {
+            world.step(1, Input::Tick);
+        }
+    }
+    assert_eq!(world.nodes[&1].machine.locks_len() as u64, LOCKS);
+    (world, session)
+}
+
+/// The reply to a user's request. No round before it visits as many records as a check of all locks.
+fn ask_in_short_rounds(world: &mut World, user: &str, ask: Ask) -> Reply {
+    world.principal = key_of(user);
+    let (tag, mut input) = world.request(Client::None, ask);
+    world.principal = Principal::Local;
+    loop {
+        let before = world.nodes[&1].work();
+        world.step(1, core::mem::replace(&mut input, Input::Tick));
+        let work = world.nodes[&1].work() - before;
+        assert!(work < 3 * LOCKS, "{work}");
+        if let Some(reply) = world.reply(tag) {
+            return reply.clone();
+        }
+        assert!(world.nodes[&1].wake_at() <= Some(world.now));
+    }
+}
+
+fn kill(session: SessionId) -> Ask {
+    let cause = cause();
+    Ask::Kill(Kill { session, cause })
+}
+
+#[test]
+fn the_locks_of_a_large_session_are_checked_in_several_rounds() {
+    for (oldest, is_allowed) in [("deploy/0", true), ("billing/7", false)] {
+        let (mut world, session) = large_session(oldest);
+        let kept = ask_in_short_rounds(&mut world, "lock", Ask::KeepAlive { session });
+        assert_eq!(is_forbidden(&kept), !is_allowed);
+        ask_in_short_rounds(&mut world, "force", kill(session));
+        let is_alive = world.nodes[&1]
+            .machine
+            .has_session(ZoneId::default(), session);
+        assert_eq!(is_alive, !is_allowed);
+    }
+}
+
+#[test]
+fn a_large_session_is_not_killed_with_a_lock_that_it_got_after_the_check() {
+    let (mut world, session) = large_session("deploy/0");
+    let (ask, is_stale) = (Box::new(kill(session)), true);
+    ask_in_short_rounds(&mut world, "force", Ask::Explain { ask, is_stale });
+    let claim = claim_in(&mut world, session, LOCKS, "billing/7");
+    world.gathered.push_back(claim);
+    ask_in_short_rounds(&mut world, "force", kill(session));
+    assert_eq!(world.nodes[&1].machine.locks_len() as u64, LOCKS + 1);
+}
