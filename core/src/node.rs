@@ -357,6 +357,7 @@ impl Node {
             self.digests.wake_at(),
             self.watches.wake_at(),
             self.dismissal_wake_at(),
+            self.departures_wake_at(),
             self.rights_wake_at(),
             self.levels_wake_at(),
             self.expiry_wake_at(),
@@ -479,6 +480,7 @@ impl Node {
         self.replica.on_tick(self.now, &mut self.effects);
         self.tick_applying();
         self.tick_leader();
+        self.tick_departures();
         self.continue_reauthorizing();
         self.continue_session_checks();
         self.tick_pending();

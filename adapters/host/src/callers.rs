@@ -87,13 +87,14 @@ impl Connections {
         Some(waiting.since)
     }
 
-    /// Forgets a connection. Returns its open requests, each with the time at which it came.
-    pub(crate) fn close(&mut self, conn: u64) -> impl Iterator<Item = (Tag, HostTime)> + use<> {
-        let caller = self.open.remove(&conn);
-        let waiting = caller.map(|caller| caller.waiting).unwrap_or_default();
-        let tag = move |request| Tag { conn, request };
-        let waiting = waiting.into_iter();
-        waiting.map(move |(request, waiting)| (tag(request), waiting.since))
+    /// Forgets one open request of a connection that has ended, and returns it with the time at which
+    /// it came. If there is none, it forgets the connection.
+    pub(crate) fn close(&mut self, conn: u64) -> Option<(Tag, HostTime)> {
+        let Some((request, waiting)) = self.open.get_mut(&conn)?.waiting.pop_first() else {
+            self.open.remove(&conn);
+            return None;
+        };
+        Some((Tag { conn, request }, waiting.since))
     }
 
     /// Passes a reply to its connection, if the request is still open.

@@ -3,14 +3,16 @@
 use super::Node;
 use super::input::Ask;
 use crate::ids::{SessionId, Tag, ZoneId};
+use crate::limits::DISMISSALS_MAX;
 use crate::machine::answer::{Answer, Refusal};
-use crate::machine::command::Operation;
-use alloc::collections::{BTreeMap, BTreeSet};
+use crate::time::HostTime;
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
 type SessionKey = (ZoneId, SessionId);
 
-/// The sessions that one sweep checks. Each refused keep-alive causes a sweep, and has added one.
+/// The sessions that one sweep checks, or that the end of a connection visits at once. Each refused
+/// keep-alive causes a sweep, and has added one.
 const SWEPT_MAX: usize = 16;
 
 /// Sessions that depend on a connection, with the connections that their clients have to this
@@ -19,9 +21,8 @@ const SWEPT_MAX: usize = 16;
 pub(super) struct Attached {
     sessions: BTreeMap<SessionKey, BTreeSet<u64>>,
     conns: BTreeMap<u64, BTreeSet<SessionKey>>,
-    /// Sessions that lost their last connection to this server while there was no leader. The next
-    /// leader is told once for each.
-    unsaid: BTreeSet<SessionKey>,
+    /// Closed connections, with the sessions that they were not removed from yet.
+    closed: VecDeque<(u64, BTreeSet<SessionKey>)>,
     /// The session at which the next sweep begins.
     swept: SessionKey,
 }
@@ -32,22 +33,20 @@ impl Attached {
         self.conns.entry(conn).or_default().insert(whose);
     }
 
-    /// Removes a closed connection, and returns the sessions that have no other connection to this
+    /// Removes a closed connection from one session. Returns that if it has no other connection to this
     /// server.
-    fn closed(&mut self, conn: u64) -> Vec<SessionKey> {
-        let mut left = self.conns.remove(&conn).unwrap_or_default();
-        left.retain(|whose| {
-            let others = self.sessions.get_mut(whose);
-            let is_last = others.is_some_and(|others| {
-                others.remove(&conn);
-                others.is_empty()
-            });
-            if is_last {
-                self.sessions.remove(whose);
-            }
-            is_last
-        });
-        left.into_iter().collect()
+    fn remove_closed(&mut self) -> Option<SessionKey> {
+        let (conn, left) = self.closed.front_mut()?;
+        let (conn, whose) = (*conn, left.pop_first());
+        self.closed.pop_front_if(|(_, left)| left.is_empty());
+        let whose = whose?;
+        let others = self.sessions.get_mut(&whose)?;
+        others.remove(&conn);
+        if !others.is_empty() {
+            return None;
+        }
+        self.sessions.remove(&whose);
+        Some(whose)
     }
 
     #[cfg(test)]
@@ -136,18 +135,30 @@ impl Node {
     /// their grace period.
     pub(super) fn closed(&mut self, conn: u64) {
         self.on_congestion(conn, false);
-        for (zone, session) in self.attached.closed(conn) {
-            self.detach(zone, session);
+        let closed = self.attached.conns.remove_entry(&conn);
+        self.attached.closed.extend(closed);
+        self.detach_closed(SWEPT_MAX);
+    }
+
+    /// Removes closed connections from at most so many sessions.
+    fn detach_closed(&mut self, most: usize) {
+        for _ in 0..most {
+            if let Some((zone, session)) = self.attached.remove_closed() {
+                self.report_detached(zone, session);
+            } else if self.attached.closed.is_empty() {
+                break;
+            }
         }
     }
 
-    /// A leader is known again, and gets the list of connections that were lost meanwhile.
-    pub(super) fn detach_unsaid(&mut self) {
-        for (zone, session) in core::mem::take(&mut self.attached.unsaid) {
-            if !self.is_attached(zone, session) {
-                self.detach(zone, session);
-            }
-        }
+    /// Goes on with the connections and callers that have gone.
+    pub(super) fn tick_departures(&mut self) {
+        self.detach_closed(DISMISSALS_MAX);
+        self.report_departures(DISMISSALS_MAX);
+    }
+
+    pub(super) fn departures_wake_at(&self) -> Option<HostTime> {
+        (!self.attached.closed.is_empty() || self.can_report_departure()).then_some(self.now)
     }
 
     /// Reports a session whose connection closed before its keep-alive was applied.
@@ -155,17 +166,7 @@ impl Node {
         if let Some(session) = kept_alive(answer)
             && !self.is_attached(zone, session)
         {
-            self.detach(zone, session);
-        }
-    }
-
-    fn detach(&mut self, zone: ZoneId, session: SessionId) {
-        if self.machine.lives_connected(zone, session) {
-            if self.replica.leader().is_some() {
-                self.order(zone, Operation::Detach { session });
-            } else {
-                self.attached.unsaid.insert((zone, session));
-            }
+            self.report_detached(zone, session);
         }
     }
 }

@@ -2,9 +2,10 @@
 //! queue entries are given up.
 
 use super::Node;
+use super::pending::AbandonedTicket;
 use crate::ids::{Boot, TicketId, ZoneId};
 use crate::machine::Form;
-use crate::machine::command::{CommandId, Operation};
+use crate::machine::command::{Client, CommandId, Operation};
 use crate::machine::level::Level;
 use alloc::vec::Vec;
 
@@ -68,7 +69,12 @@ impl Node {
     pub(super) fn leave_skipped(&mut self) {
         for (zone, ticket, command_id) in self.machine.callers_at(self.config.me()) {
             if command_id.boot == self.boot && self.pending.zone_of_waiter(ticket).is_none() {
-                self.leave((zone, ticket), command_id.seq, false);
+                self.report_abandoned(AbandonedTicket {
+                    zone,
+                    ticket,
+                    last: command_id.seq,
+                    client: Client::None,
+                });
             }
         }
     }

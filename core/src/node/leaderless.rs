@@ -3,12 +3,9 @@
 //! and refuses new ones, so that the clients go to another server.
 
 use super::Node;
-use super::earlier::OPEN_MAX;
 use super::output::{Failure, Reply};
-use super::pending::AbandonedTicket;
 use crate::limits::{DISMISSALS_MAX, LEADER_PATIENCE};
 use crate::time::HostTime;
-use alloc::collections::VecDeque;
 
 /// Whether a leader serves this server.
 #[derive(Debug, Default)]
@@ -17,8 +14,6 @@ pub(super) struct Led {
     lost_at: Option<HostTime>,
     /// Whether one has since this server's start.
     once: bool,
-    /// The tickets of dismissed or disconnected callers, of which the log is still to be told.
-    unreported: VecDeque<AbandonedTicket>,
 }
 
 impl Node {
@@ -32,13 +27,12 @@ impl Node {
         if self.lacks_leader() {
             self.dismiss_callers();
         }
-        self.report_dismissed();
     }
 
-    /// At once, while callers are left to be dismissed, or the log can be told of more of them.
+    /// At once, while callers are left to be dismissed.
     pub(super) fn dismissal_wake_at(&self) -> Option<HostTime> {
         let has_callers = self.pending.waiters() > 0 || self.watches.len() > 0;
-        (has_callers && self.lacks_leader() || self.can_report()).then_some(self.now)
+        (has_callers && self.lacks_leader()).then_some(self.now)
     }
 
     /// Ends all backups and commands that have a caller, and some of the waits and watches. Queries end
@@ -49,43 +43,14 @@ impl Node {
         }
         self.fail_backups(&Failure::NoQuorum);
         for tag in self.pending.first_waiters(DISMISSALS_MAX) {
-            self.led.unreported.extend(self.pending.gone(tag, false));
+            if let Some(abandoned) = self.pending.gone(tag, false) {
+                self.report_abandoned(abandoned);
+            }
             self.fail(tag, Failure::CutOff);
         }
         for tag in self.watches.first(DISMISSALS_MAX) {
             self.end_watch(tag, Reply::Failed(Failure::NoQuorum));
         }
-    }
-
-    /// Tells the log that dismissed callers have disconnected, so a claim with a key or a session
-    /// keeps its position. All reports at once would fill the queues of this server and of the leader
-    /// just when the clients return.
-    fn report_dismissed(&mut self) {
-        for _ in 0..DISMISSALS_MAX {
-            if self.can_report()
-                && let Some(abandoned) = self.led.unreported.pop_front()
-            {
-                self.desert(abandoned, false);
-            } else {
-                break;
-            }
-        }
-        if self.led.unreported.is_empty() {
-            self.led.unreported.shrink_to_fit();
-        }
-    }
-
-    /// Tells the log of a ticket whose callers are gone: at once, or later if very many have left.
-    pub(super) fn report_abandoned(&mut self, abandoned: AbandonedTicket) {
-        if self.pending.orders() < OPEN_MAX.max(self.limits.queues.commands / 4) {
-            self.desert(abandoned, false);
-        } else {
-            self.led.unreported.push_back(abandoned);
-        }
-    }
-
-    fn can_report(&self) -> bool {
-        !self.led.unreported.is_empty() && self.pending.orders() < OPEN_MAX
     }
 
     /// Whether this server knows a leader, or knew one a moment ago, before an election.

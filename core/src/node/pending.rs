@@ -6,7 +6,7 @@ use super::output::Failure;
 use super::{Node, Queues};
 use crate::fair_queue::Lane;
 use crate::ids::{Boot, NodeId, Tag, TicketId, ZoneId};
-use crate::limits::{COMMAND_ID_WINDOW, FORWARD_RETRY, REQUEST_PATIENCE};
+use crate::limits::{COMMAND_ID_WINDOW, DISMISSALS_MAX, FORWARD_RETRY, REQUEST_PATIENCE};
 use crate::machine::codec;
 use crate::machine::command::{Client, Command, CommandId, Operation};
 use crate::replica::message::{Proposal, Refused};
@@ -17,6 +17,7 @@ use bytes::Bytes;
 use clients::ClientIndex;
 use core::ops::Bound;
 use core::time::Duration;
+use departures::Departures;
 use occupancy::Occupancy;
 
 pub(super) use ticket_waiters::{AbandonedTicket, TicketWaiters};
@@ -24,6 +25,7 @@ pub(super) use waiting::{ProposedCommand, ReplyTo, comes_back};
 
 mod abandoned_commands;
 mod clients;
+mod departures;
 mod occupancy;
 mod ticket_waiters;
 mod waiting;
@@ -53,6 +55,7 @@ pub(super) struct PendingCommands {
     left: CountedMap<u64, ProposedCommand>,
     by_tag: BTreeMap<Tag, u64>,
     clients: ClientIndex,
+    departures: Departures,
     occupancy: Occupancy,
     tickets: CountedMap<TicketId, TicketWaiters>,
     tickets_by_tag: BTreeMap<Tag, TicketId>,
@@ -490,7 +493,7 @@ impl Node {
     pub(super) fn new_leader(&mut self) {
         let again = self.pending.again(self.now, Retry::All);
         self.propose_again(again);
-        self.detach_unsaid();
+        self.report_departures(DISMISSALS_MAX);
         self.reads.restart();
     }
 

@@ -16,8 +16,9 @@ use tenure_rt::clock;
 /// The cost after which a round takes no further message of a peer, and no further request. A plain
 /// one of either costs 1, and takes some microseconds.
 pub(super) const ROUND_COST_MAX: usize = 256;
-/// The events of callers that a round takes. Requests beyond its cost go to the backlog.
-const CALLER_EVENTS_MAX: usize = 1024;
+/// The events of callers that a round takes. Requests beyond its cost go to the backlog. Each open
+/// request of a connection that ends counts as one.
+pub(super) const CALLER_EVENTS_MAX: usize = 1024;
 /// The requests in the backlog: all that eight native connections may have open.
 const BACKLOG_MAX: usize = 32 << 10;
 /// The bytes of entries, and the forwarded commands, that take as long as a plain message.
@@ -101,10 +102,6 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
                 break;
             }
             self.on_caller_event(event, &mut intake);
-            // Each request of a connection that has ended counts as an event.
-            if intake.gone.len() >= CALLER_EVENTS_MAX {
-                break;
-            }
         }
         self.backlog.take(intake.room, &mut self.inputs);
         // The node must learn of callers that went away before it learns of decisions. Otherwise it
@@ -146,10 +143,10 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
             }
             FromCaller::Drained(conn) => self.inputs.extend(self.callers.drained(conn)),
             FromCaller::Close(conn) => {
-                for request in self.callers.close(conn) {
+                if let Some(request) = self.callers.close(conn) {
                     self.on_gone(request, false, intake);
-                }
-                if !self.backlog.defer_closed(conn) {
+                    self.from_caller = Some(FromCaller::Close(conn));
+                } else if !self.backlog.defer_closed(conn) {
                     self.inputs.push(Input::Closed { conn });
                 }
             }

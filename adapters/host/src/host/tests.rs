@@ -1,7 +1,7 @@
 //! Single steps of the loop, where their order matters.
 
 use super::Host;
-use super::intake::ROUND_COST_MAX;
+use super::intake::{CALLER_EVENTS_MAX, ROUND_COST_MAX};
 use crate::SyncMode;
 use crate::tests::{Disk, Rig, Script, Words, caller, request, start_with, test};
 use std::time::Duration;
@@ -153,23 +153,6 @@ fn what_follows_a_request_reaches_the_node_after_it() {
 }
 
 #[test]
-fn a_round_takes_the_ends_of_few_connections_with_many_requests() {
-    test(async {
-        let (rig, mut host) = stopped();
-        let conns = [caller(&rig).await, caller(&rig).await];
-        for conn in &conns {
-            (0..2000).for_each(|number| conn.request(number, request()).expect("there is room"));
-        }
-        rounds(&mut host);
-        for conn in conns {
-            conn.close().await;
-        }
-        let rounds: Vec<usize> = rounds(&mut host).iter().map(Vec::len).collect();
-        assert_eq!(rounds, [2001, 2001]);
-    });
-}
-
-#[test]
 fn a_round_takes_few_large_messages() {
     test(async {
         let (rig, mut host) = stopped();
@@ -186,5 +169,25 @@ fn a_round_takes_few_large_messages() {
         }
         let rounds: Vec<usize> = rounds(&mut host).iter().map(Vec::len).collect();
         assert_eq!(rounds, [2, 2, 2]);
+    });
+}
+
+#[test]
+fn the_requests_of_a_closed_connection_end_in_several_rounds() {
+    test(async {
+        let (rig, mut host) = stopped();
+        let conn = caller(&rig).await;
+        (0..4000).for_each(|number| conn.request(number, request()).expect("there is room"));
+        rounds(&mut host);
+        conn.close().await;
+        let rounds = rounds(&mut host);
+        assert!(rounds.iter().all(|round| round.len() <= CALLER_EVENTS_MAX));
+        let gone = (0..4000).map(|n| format!("gone {n}"));
+        assert!(
+            rounds
+                .concat()
+                .into_iter()
+                .eq(gone.chain(["closed".into()]))
+        );
     });
 }

@@ -1,6 +1,6 @@
 //! How much of this server's queues each lane occupies, so that a flood fills only its own part.
 
-use super::{PendingCommands, ReplyTo};
+use super::ReplyTo;
 use crate::fair_queue::{Lane, LaneCounts, has_room};
 use crate::ids::ZoneId;
 use crate::machine::command::Operation;
@@ -12,13 +12,6 @@ pub(super) struct Occupancy {
     /// How many of the commands are this server's own.
     orders: usize,
     waiters: LaneCounts,
-}
-
-impl PendingCommands {
-    /// The number of this server's own commands that wait for the log.
-    pub(in crate::node) const fn orders(&self) -> usize {
-        self.occupancy.orders
-    }
 }
 
 impl Occupancy {

@@ -3,6 +3,7 @@
 use super::*;
 use crate::ids::SessionId;
 use crate::limits::GRACE_MS_MIN;
+use crate::node::earlier::OPEN_MAX;
 
 const TTL_MS: u64 = 60_000;
 
@@ -131,4 +132,53 @@ fn a_server_keeps_nothing_for_a_closed_session() {
     world.run(MS * 100);
     assert_eq!(world.nodes[&2].view().applied, applied);
     assert!(world.nodes[&2].attached.is_empty());
+}
+
+/// Connection 1 of the second server has many of these requests, and ends. Returns the most commands that
+/// the server has for the log at once.
+fn most_reports(world: &mut World, ask: &Ask) -> usize {
+    let (tags, inputs): (Vec<Tag>, Vec<Input>) = (0..3 * OPEN_MAX)
+        .map(|_| world.request(Client::None, ask.clone()))
+        .unzip();
+    world.gathered.extend(inputs);
+    world.step(2, Input::Flush);
+    world.run(MS * 20);
+    world.gathered.extend(tags.into_iter().map(gone));
+    world.step(2, Input::Closed { conn: 1 });
+    (0..4).for_each(|_| world.step(2, Input::Tick));
+    world.nodes[&2].pending.commands()
+}
+
+#[test]
+fn the_sessions_of_a_connection_are_reported_some_at_a_time() {
+    let (mut world, _) = connected();
+    assert_eq!(most_reports(&mut world, &open()), OPEN_MAX);
+    world.run(MS * 2_500);
+    assert_eq!(world.nodes[&1].machine.sessions_len(), 0);
+    assert!(world.nodes[&2].attached.is_empty());
+}
+
+#[test]
+fn the_waits_of_a_connection_are_reported_some_at_a_time() {
+    let mut world = World::new(3);
+    world.run(MS * 100);
+    world.ask(1, Client::None, acquire("a", 0));
+    assert_eq!(most_reports(&mut world, &acquire("a", TTL_MS)), OPEN_MAX);
+    world.run(MS * 20);
+    assert_eq!(world.nodes[&1].machine.tickets_len(), 0);
+}
+
+#[test]
+fn the_commands_of_other_callers_hold_back_no_report() {
+    let mut world = World::new(3);
+    world.run(MS * 100);
+    world.ask(1, Client::None, acquire("a", 0));
+    let waits = world.ask(2, Client::None, acquire("a", TTL_MS));
+    world.run(MS * 20);
+    for _ in 0..OPEN_MAX {
+        let (_, input) = world.request(Client::None, acquire("b", 0));
+        world.gathered.push_back(input);
+    }
+    world.step(2, gone(waits));
+    assert_eq!(world.nodes[&2].pending.commands(), OPEN_MAX + 1);
 }

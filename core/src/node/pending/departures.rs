@@ -1,0 +1,100 @@
+//! Tells the log of callers and connections that have gone, some at a time.
+//!
+//! All reports at once would fill the queues of this server and of the leader, often just when the
+//! clients return. A late report is harmless: it names the last request that it covers, and a session
+//! only lasts longer.
+
+use super::{AbandonedTicket, PendingCommands};
+use crate::fair_queue::{FairQueue, Lane};
+use crate::ids::{SessionId, ZoneId};
+use crate::machine::command::Operation;
+use crate::node::Node;
+use crate::node::earlier::OPEN_MAX;
+use alloc::collections::{BTreeSet, VecDeque};
+
+/// The reports that are not proposed yet. Zones take turns.
+#[derive(Debug, Default)]
+pub(super) struct Departures {
+    callers: FairQueue<AbandonedTicket>,
+    /// Sessions that have lost their last connection to this server. They wait for a leader.
+    sessions: FairQueue<(ZoneId, SessionId)>,
+    /// The same sessions, so that each waits once.
+    queued: BTreeSet<(ZoneId, SessionId)>,
+    /// The numbers of the latest reports. Other commands do not count, or load would hold all back.
+    proposed: VecDeque<u64>,
+}
+
+impl PendingCommands {
+    fn has_room_for_report(&self) -> bool {
+        let proposed = &self.departures.proposed;
+        let is_answered = |number| !self.commands.contains_key(number);
+        proposed.len() < OPEN_MAX || proposed.front().is_some_and(is_answered)
+    }
+
+    /// Notes that the latest command is a report.
+    fn count_report(&mut self) {
+        let proposed = &mut self.departures.proposed;
+        if proposed.len() >= OPEN_MAX {
+            proposed.pop_front();
+        }
+        proposed.push_back(self.seq);
+    }
+}
+
+impl Node {
+    /// Reports that no caller of this server waits for a ticket any more.
+    pub(in crate::node) fn report_abandoned(&mut self, abandoned: AbandonedTicket) {
+        let lane = Lane::new(abandoned.zone, false);
+        self.pending.departures.callers.push(lane, abandoned);
+        self.report_departures(1);
+    }
+
+    /// Reports that a session has no connection to this server any more.
+    pub(in crate::node) fn report_detached(&mut self, zone: ZoneId, session: SessionId) {
+        let Departures {
+            sessions, queued, ..
+        } = &mut self.pending.departures;
+        if self.machine.lives_connected(zone, session) && queued.insert((zone, session)) {
+            sessions.push(Lane::new(zone, false), (zone, session));
+            self.report_departures(1);
+        }
+    }
+
+    pub(in crate::node) fn can_report_departure(&self) -> bool {
+        let has_callers = !self.pending.departures.callers.is_empty();
+        (has_callers || self.can_detach()) && self.pending.has_room_for_report()
+    }
+
+    fn can_detach(&self) -> bool {
+        !self.pending.departures.sessions.is_empty() && self.replica.leader().is_some()
+    }
+
+    /// Handles at most so many of the reports that wait.
+    pub(in crate::node) fn report_departures(&mut self, most: usize) {
+        for _ in 0..most {
+            if !self.can_report_departure() {
+                break;
+            }
+            if self.propose_report() {
+                self.pending.count_report();
+            }
+        }
+    }
+
+    /// Proposes the next report. Returns false if the log does not need it.
+    fn propose_report(&mut self) -> bool {
+        if self.can_detach()
+            && let Some((zone, session)) = self.pending.departures.sessions.pop()
+        {
+            self.pending.departures.queued.remove(&(zone, session));
+            let is_needed =
+                !self.is_attached(zone, session) && self.machine.lives_connected(zone, session);
+            if is_needed {
+                self.order(zone, Operation::Detach { session });
+            }
+            return is_needed;
+        }
+        let abandoned = self.pending.departures.callers.pop();
+        abandoned.is_some_and(|abandoned| self.desert(abandoned, false))
+    }
+}
