@@ -23,7 +23,7 @@
 //! | `limit`, `work_queue`, `indirect`, `selector` | limits and work queues, whose locks the server finds |
 //! | `expiry`, `left_over`, `recheck`, `turns`, `settle`, `budget`, `cost` | what ends by time, and how much one entry does |
 //! | `state`, `store` | the records, and the parts that own their tables |
-//! | `view`, `session_list`, `history`, `read_budget` | what queries read, and how their work is counted |
+//! | `view`, `live_holders`, `session_list`, `history`, `read_budget` | what queries read, and how their work is counted |
 //! | `snapshot`, `digest`, `audit` | the state as bytes, as a hash, and its invariants |
 //! | `successor` | what tells a cluster from an earlier one: after a restore, or a second founding |
 
@@ -81,6 +81,7 @@ mod left_over;
 pub mod level;
 pub mod limit;
 mod list;
+mod live_holders;
 mod lookup;
 mod loss;
 mod metadata;
@@ -130,6 +131,7 @@ pub use dry_run::DryRun;
 pub use ended::Ended;
 pub(crate) use history::EventSearch;
 pub use history::{Claim, EventId, EventPage, Transition, What};
+pub(crate) use live_holders::HolderSearches;
 pub(crate) use lookup::Found;
 pub use metadata::CardView;
 pub use older::OlderCount;

@@ -34,6 +34,7 @@ mod history;
 mod hold;
 mod kill;
 mod limited;
+mod live_holders;
 mod modes;
 mod once;
 mod quota;

@@ -7,13 +7,17 @@ use super::key::{Key, is_reserved};
 use super::metadata::CardView;
 use super::parts::Parts;
 use super::state::{Grant, Hold, Lock, LockMetadata, QueueEntry, Ticket};
-use super::{Machine, order, u64_of};
+use super::table::Ref;
+use super::{HolderSearches, Machine, order, u64_of};
 use crate::ids::{Fence, SessionId, TicketId, ZoneId};
 use crate::limits::{HOLDERS_SHOWN_MAX, WAITERS_SHOWN_MAX};
 use crate::time::ClusterTime;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::ops::Bound;
+
+/// The expired claims that are skipped in search of waiting ones, or of any live one.
+const EXPIRED_SKIPPED_MAX: usize = 256;
 
 /// One lock, as it is at one position of the log.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -25,7 +29,8 @@ pub struct LockView {
     /// Lost grants whose lock delay still keeps others out. Only the first `HOLDERS_SHOWN_MAX`
     /// grants of the lock are searched.
     pub delays: Vec<Blocker>,
-    /// The waiting claims in order; at most `WAITERS_SHOWN_MAX`.
+    /// The waiting claims in order; at most `WAITERS_SHOWN_MAX`, and fewer while many that have expired
+    /// are being removed.
     pub waiters: Vec<WaiterView>,
     /// The number of waiting claims.
     pub waiting: u64,
@@ -175,8 +180,18 @@ impl Machine {
 
     /// Returns one lock, with remaining times counted from `now`.
     pub(crate) fn lock_view(&self, zone: ZoneId, key: &Key, now: ClusterTime) -> LockView {
-        let lock = self.locks.get(zone, key.as_bytes());
-        let view = lock.map(|lock| self.view_of(lock, key.clone(), now));
+        self.lock_view_after((zone, key), &HolderSearches::default(), now)
+    }
+
+    /// The same after [`Self::skip_expired_holders`].
+    pub(crate) fn lock_view_after(
+        &self,
+        (zone, key): (ZoneId, &Key),
+        searches: &HolderSearches,
+        now: ClusterTime,
+    ) -> LockView {
+        let lock = self.locks.named(zone, key.as_bytes());
+        let view = lock.map(|at| self.view_of((at, key.clone()), searches, now));
         let view = view.unwrap_or_else(|| LockView {
             key: key.clone(),
             holders: Vec::new(),
@@ -240,11 +255,16 @@ impl Machine {
         })
     }
 
+    /// Whether a lock has a live claim or a lock delay, or too many expired claims to tell.
     fn is_in_use(&self, lock: &Lock) -> bool {
-        let mut waiters = self.waiters(lock);
-        let mut holders = self.grants.holders(lock).map(|(grant, _)| grant);
-        holders.any(|grant| self.is_alive(grant) || self.delay_left(grant, self.stamp).is_some())
-            || waiters.any(|(ticket, _)| self.is_ticket_alive(ticket))
+        let holders = self
+            .grants
+            .holders(lock)
+            .map(|(grant, _)| self.is_alive(grant) || self.delay_left(grant, self.stamp).is_some());
+        let waiters = self.waiters(lock);
+        let waiters = waiters.map(|(ticket, _)| self.is_ticket_alive(ticket));
+        let mut claims = holders.chain(waiters).enumerate();
+        claims.any(|(skipped, is_live)| is_live || skipped >= EXPIRED_SKIPPED_MAX)
     }
 
     /// Describes one holder of `lock`.
@@ -293,9 +313,14 @@ impl Machine {
         }
     }
 
-    fn view_of(&self, lock: &Lock, key: Key, now: ClusterTime) -> LockView {
-        let holders = self.grants.holders(lock);
-        let holders = holders.filter(|(grant, _)| self.is_alive(grant) && !grant.is_lost());
+    fn view_of(
+        &self,
+        (at, key): (Ref<Lock>, Key),
+        searches: &HolderSearches,
+        now: ClusterTime,
+    ) -> LockView {
+        let lock = self.locks.at(at);
+        let holders = self.live_holders((at, lock), searches);
         let holders = holders.take(HOLDERS_SHOWN_MAX);
         let holders = holders.map(|(grant, hold)| self.holder_view(lock, grant, hold, now));
         // Only the first grants are searched. A lost one behind many holders would take too long to
@@ -304,6 +329,7 @@ impl Machine {
         let delays = delays.filter(|(grant, _)| self.delay_left(grant, now).is_some());
         let delays = delays.map(|(grant, hold)| self.blocker(grant, hold, now));
         let waiters = self.waiters(lock);
+        let waiters = waiters.take(WAITERS_SHOWN_MAX + EXPIRED_SKIPPED_MAX);
         let waiters = waiters.filter(|(ticket, _)| self.is_ticket_alive(ticket));
         let waiters = waiters.take(WAITERS_SHOWN_MAX);
         let waiters = waiters.map(|(ticket, entry)| self.waiter_view(lock, ticket, entry, now));
@@ -336,6 +362,11 @@ impl<'a> StoredLock<'a> {
     pub(crate) fn is_known(&self) -> bool {
         let is_in_use = |lock| self.machine.is_in_use(lock);
         self.lock.is_none_or(is_in_use) || self.card().is_some()
+    }
+
+    /// Whether it may have several holders.
+    pub(crate) fn is_shared(&self) -> bool {
+        self.lock.is_some_and(|lock| lock.counts.is_some())
     }
 
     /// The number of claims that wait for it.

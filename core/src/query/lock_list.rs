@@ -1,16 +1,28 @@
-//! Lists locks.
+//! Shows one lock, or lists many.
 
 use super::selection::{List, Rank};
 use super::{Listing, LockView, Page, Progress, ROW_BYTES, Reader, is_selected, terms};
 use crate::hash::hash64_after;
 use crate::limits::PAGE_MAX;
 use crate::machine::key::Key;
-use crate::machine::{ReadBudget, StoredLock};
+use crate::machine::{HolderSearches, ReadBudget, StoredLock};
 use alloc::vec::Vec;
 use core::ops::Bound::{Excluded, Included};
-use core::task::Poll;
+use core::task::{Poll, ready};
 
 impl Reader<'_> {
+    /// Continues [`inspect`](super::inspect).
+    pub(crate) fn lock(
+        self,
+        key: &Key,
+        progress: &mut Progress,
+        budget: &mut ReadBudget,
+    ) -> Poll<LockView> {
+        let (machine, zone, holders) = (self.machine, self.zone, &mut progress.holders);
+        ready!(machine.skip_expired_holders((zone, key.as_bytes()), holders, budget));
+        Poll::Ready(machine.lock_view_after((zone, key), holders, self.now))
+    }
+
     /// Continues [`list`](super::list), for the locks that the reader may see.
     pub(crate) fn locks(
         self,
@@ -21,6 +33,7 @@ impl Reader<'_> {
         let mut list = Locks {
             reader: self,
             listing,
+            holders: &mut progress.holders,
         };
         let page = progress.by_key.resume(&mut list, budget);
         page.map(|page| Page {
@@ -33,6 +46,7 @@ impl Reader<'_> {
 struct Locks<'a> {
     reader: Reader<'a>,
     listing: &'a Listing,
+    holders: &'a mut HolderSearches,
 }
 
 impl Locks<'_> {
@@ -112,13 +126,16 @@ impl<'a> List for Locks<'a> {
             let tolerated = tolerates.map_or(0, |tolerates| tolerates.as_bytes().len());
             budget.count_passes(lock.taints(), tolerated / 4);
         }
-        Poll::Ready(
-            sight.has(lock.key())
-                && is_selected(lock.key(), &listing.prefix, selector)
-                && labels.is_none_or(|labels| labels.matches(lock.labels()))
-                && tolerates.is_none_or(|tolerates| tolerates.tolerate(lock.taints()))
-                && lock.is_known(),
-        )
+        let is_selected = sight.has(lock.key())
+            && is_selected(lock.key(), &listing.prefix, selector)
+            && labels.is_none_or(|labels| labels.matches(lock.labels()))
+            && tolerates.is_none_or(|tolerates| tolerates.tolerate(lock.taints()))
+            && lock.is_known();
+        if is_selected && lock.is_shared() {
+            let (machine, lock) = (self.reader.machine, (self.reader.zone, lock.key()));
+            ready!(machine.skip_expired_holders(lock, self.holders, budget));
+        }
+        Poll::Ready(is_selected)
     }
 
     fn fingerprint(&self, lock: &Self::Row) -> u64 {
@@ -131,7 +148,12 @@ impl<'a> List for Locks<'a> {
 
     fn view(&self, lock: &Self::Row) -> Option<LockView> {
         let (reader, key) = (self.reader, Key::copied(lock.key()));
-        Some(reader.machine.lock_view(reader.zone, &key, reader.now))
+        let lock = (reader.zone, &key);
+        Some(
+            reader
+                .machine
+                .lock_view_after(lock, self.holders, reader.now),
+        )
     }
 
     fn len_of(view: &LockView) -> usize {

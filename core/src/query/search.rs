@@ -4,7 +4,7 @@ use super::selection::Selection;
 use crate::config::Reach;
 use crate::ids::{Fence, SessionId, ZoneId};
 use crate::machine::limit::LimitUse;
-use crate::machine::{EventSearch, Machine, ReadBudget};
+use crate::machine::{EventSearch, HolderSearches, Machine, ReadBudget};
 use crate::time::ClusterTime;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -33,6 +33,7 @@ pub(crate) struct Progress {
     /// A page of limits whose use is being counted, and whether more follow.
     pub(super) limits: Option<(LimitUse, bool)>,
     pub(super) events: Option<EventSearch>,
+    pub(super) holders: HolderSearches,
 }
 
 impl<'a> Reader<'a> {

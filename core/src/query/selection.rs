@@ -57,7 +57,8 @@ pub(super) trait List {
     /// Appends the rank of a row.
     fn write_rank(&self, row: &Self::Row, rank: &mut Rank, budget: &mut ReadBudget);
 
-    /// Whether the query selects a row. After `Pending` it is asked again.
+    /// Whether the query selects a row. After `Pending` it is asked again. A list with fingerprints
+    /// returns that only for a row that it selects.
     fn selects(&mut self, row: &Self::Row, budget: &mut ReadBudget) -> Poll<bool>;
 
     /// A number that changes if a row's rank or selection may have changed.
@@ -174,7 +175,8 @@ impl<N: Default> Selection<N> {
             }
             rank.clear();
             list.write_rank(&row, &mut rank, budget);
-            let stays = self.has_room_for(&rank) && list.selects(&row, budget) == Poll::Ready(true);
+            let stays =
+                self.has_room_for(&rank) && list.selects(&row, budget) != Poll::Ready(false);
             stays.then_some((rank, row))
         });
         present.collect()

@@ -64,7 +64,7 @@ impl Node {
             Query::Config => self.config_reply(stamp, budget),
             Query::Snapshot => self.backup(),
             Query::Inspect { key } => {
-                let mut view = query::inspect(&self.machine, zone, key, stamp);
+                let mut view = ready!(reader.lock(key, progress, budget));
                 budget.count_row(query::len_of_lock(&view));
                 leave_out(&mut view, sight);
                 Reply::Lock { view, slot, stamp }
