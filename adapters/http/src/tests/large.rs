@@ -19,7 +19,7 @@ const LIMITS: usize = LOCKS / 100;
 const CROWD: usize = if IS_FULL_SIZE { 1_000 } else { 200 };
 
 /// The most work of a round: the budgets of reads and of an entry, and a share for each request.
-const ROUND_MAX: usize = 150_000 + 300 * CROWD;
+const ROUND_MAX: usize = 200_000 + 100 * CROWD;
 
 /// What a request may cost.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -28,8 +28,7 @@ enum Cost {
     Point,
     /// It concerns many records, and takes as many rounds as it needs.
     Sliced,
-    /// It visits each waiting claim or queue in one round, or each lock of a session. Only a change
-    /// by an admin causes this.
+    /// It visits each waiting claim or queue in one round. Only a change of a limit does.
     AllWaiters,
 }
 

@@ -2,14 +2,16 @@
 
 use super::CROWD;
 use super::Cost::{self, AllWaiters, Point, Sliced};
+use super::rig::tag_of;
 use super::state::{
     LONG_MS, Large, answer, claim, claim_of, keep_alive_as_user, key, limited, open_session, proof,
-    push, request, session, set_limit, taint, ticket,
+    push, request, request_as, session, set_limit, taint, ticket,
 };
 use bytes::{Bytes, BytesMut};
 use std::collections::BTreeSet;
 use tenure_core::config::{Access, Change};
 use tenure_core::ids::{Fence, RequestId, Tag};
+use tenure_core::limits::DISMISSALS_MAX;
 use tenure_core::machine::OlderCount;
 use tenure_core::machine::answer::{Answer, Refusal};
 use tenure_core::machine::command::{Cause, Client, Force, Kill, Mode};
@@ -89,17 +91,32 @@ pub(super) fn end_all(large: &mut Large) {
     // A route has cancelled one of them.
     assert_eq!(before - rig.machine().tickets_len(), super::WAITERS / 2 - 1);
     let before = rig.machine().locks_len();
-    rig.fill(1, |_| {
-        Ask::Kill(Kill {
-            session,
-            cause: cause(),
-        })
-    });
-    rig.check("kill a large session", Sliced, 1);
+    let cause = cause();
+    let kill = request_as("ops", Ask::Kill(Kill { session, cause }));
+    rig.ask(vec![kill; CROWD]);
+    rig.check("kill a large session with limited rights", Sliced, CROWD);
     assert_eq!(rig.machine().locks_len(), before - super::LOCKS / 10);
     let (name, access) = ("default".into(), Access::Frozen);
     rig.configure(&Change::Access { name, access });
     rig.check("freeze the zone", Sliced, 1);
+    end_waits(large);
+}
+
+/// A user with many waiting claims is removed, and the other waiters disconnect.
+fn end_waits(large: &mut Large) {
+    let rig = &mut large.rig;
+    let before = rig.machine().tickets_len();
+    rig.configure(&Change::RemoveUser("batch".into()));
+    rig.check("remove a user with many waiting claims", Sliced, 1);
+    assert_eq!(before - rig.machine().tickets_len(), super::WAITERS / 4);
+    let tags = Vec::from_iter(large.batch.clone().map(tag_of));
+    let replies = rig.replies_to(&tags);
+    assert!(replies.iter().all(|it| matches!(it, Reply::Failed(_))));
+    let before = rig.machine().tickets_len();
+    let commands = rig.disconnect_all(large.limited.clone());
+    assert!(commands <= DISMISSALS_MAX, "{commands} reports at once");
+    rig.check("many waiters disconnect", Sliced, CROWD);
+    assert_eq!(before - rig.machine().tickets_len(), super::WAITERS / 4);
 }
 
 fn cause() -> Cause {

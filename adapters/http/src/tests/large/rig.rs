@@ -4,6 +4,7 @@ use super::Cost;
 use crate::tests::world::{boot, config};
 use std::collections::BTreeMap;
 use std::mem::take;
+use std::ops::Range;
 use std::time::Duration;
 use tenure_core::config::Config;
 use tenure_core::ids::Tag;
@@ -29,6 +30,11 @@ pub(super) struct Rig {
     /// The work of the longest round since the last check.
     longest: usize,
     faults: Vec<String>,
+}
+
+/// The only request of a connection.
+pub(super) const fn tag_of(conn: u64) -> Tag {
+    Tag { conn, request: 1 }
 }
 
 impl Rig {
@@ -133,7 +139,7 @@ impl Rig {
     pub(super) fn send(&mut self, requests: Vec<Request>) -> Vec<Tag> {
         let numbers = self.requests..self.requests + requests.len() as u64;
         self.requests = numbers.end;
-        let tags: Vec<Tag> = numbers.map(|conn| Tag { conn, request: 1 }).collect();
+        let tags: Vec<Tag> = numbers.map(tag_of).collect();
         let inputs = tags.iter().zip(requests);
         self.round(inputs.map(|(&tag, request)| Input::Request { tag, request }));
         tags
@@ -166,6 +172,22 @@ impl Rig {
         self.round(tags.flat_map(inputs));
         self.settle();
         self.replies.clear();
+    }
+
+    /// The number of the next request's connection.
+    pub(super) const fn next_conn(&self) -> u64 {
+        self.requests
+    }
+
+    /// The callers of many requests go away, in as few rounds as a host lets them. Returns the most
+    /// commands that waited for the log.
+    pub(super) fn disconnect_all(&mut self, conns: Range<u64>) -> usize {
+        let (returns, tags) = (false, Vec::from_iter(conns.map(tag_of)));
+        let rounds = tags.chunks(1024).map(|tags| {
+            self.round(tags.iter().map(|&tag| Input::Gone { tag, returns }));
+            self.node.view().queued[0]
+        });
+        rounds.max().unwrap_or_default()
     }
 
     /// Sends requests at once, whose callers go away after a while.

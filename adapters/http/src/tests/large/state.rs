@@ -4,6 +4,7 @@ use super::rig::Rig;
 use super::{CHANNELS, CROWD, Cost, LIMITS, LOCKS, WAITERS};
 use bytes::Bytes;
 use std::num::NonZeroU32;
+use std::ops::Range;
 use tenure_core::config::{Change, KeyHash, Principal, Right, UserQuota, Verb};
 use tenure_core::ids::{RequestSeq, SessionId, TicketId, TraceId, ZoneId};
 use tenure_core::machine::answer::Answer;
@@ -24,7 +25,7 @@ const LEASE: Life = Life::Lease { ttl_ms: LONG_MS };
 /// |---|---|
 /// | locks | a tenth in one session, a tenth named by pairs, the others by paths |
 /// | holders | a twentieth as many on one lock for limits, older than the limit `pool` |
-/// | waiters | half for `busy`, a quarter for a lock each, a quarter behind the limit `tenant` |
+/// | waiters | half for `busy`, a quarter of the user `batch` for a lock each, a quarter behind the limit `tenant` |
 /// | channels of `jobs` | a third each behind `tenant`, tainted, and with `host="down"` |
 /// | limits | half are overrides of `repo` |
 pub(super) struct Large {
@@ -35,6 +36,10 @@ pub(super) struct Large {
     pub(super) busy: Proof,
     /// The last claim in the queue of `busy`.
     pub(super) ticket: TicketId,
+    /// The connections on which the user `batch` waits.
+    pub(super) batch: Range<u64>,
+    /// Those of the claims behind the limit `tenant`.
+    pub(super) limited: Range<u64>,
 }
 
 pub(super) fn key(text: &str) -> Key {
@@ -221,28 +226,42 @@ impl Rig {
     }
 }
 
-/// The user `ci`, who may take only the locks of the large session.
-fn add_user() -> Change {
+/// | user | may |
+/// |---|---|
+/// | `ci` | take the locks of the large session |
+/// | `ops` | force those, by another pattern |
+/// | `batch` | take the locks that are named by paths |
+const USERS: [(&str, Verb, &str); 3] = [
+    ("ci", Verb::Lock, "held/*"),
+    ("ops", Verb::Force, "h*"),
+    ("batch", Verb::Lock, "path/*"),
+];
+
+fn add_user((user, verb, locks): (&str, Verb, &str)) -> Change {
     Change::ApiKey {
-        user: "ci".into(),
-        hash: KeyHash::of("ci"),
+        user: user.into(),
+        hash: KeyHash::of(user),
         ttl_ms: LONG_MS,
         is_only: false,
         right: Some(Right {
-            verb: Verb::Lock,
-            locks: locks_named("held/*").expect("it is a pattern"),
+            verb,
+            locks: locks_named(locks).expect("it is a pattern"),
             zone: Some(ZoneId::default()),
             quota: UserQuota::NONE,
         }),
     }
 }
 
+pub(super) fn request_as(user: &str, ask: Ask) -> Request {
+    Request {
+        principal: Principal::Key(KeyHash::of(user)),
+        ..request(ask)
+    }
+}
+
 /// A keep-alive of the user `ci`.
 pub(super) fn keep_alive_as_user(session: SessionId) -> Request {
-    Request {
-        principal: Principal::Key(KeyHash::of("ci")),
-        ..request(Ask::KeepAlive { session })
-    }
+    request_as("ci", Ask::KeepAlive { session })
 }
 
 impl Large {
@@ -251,7 +270,9 @@ impl Large {
         // The test adds items to a queue of the largest size.
         limits.machine.queue_items *= 2;
         let mut rig = Rig::new(limits);
-        rig.configure(&add_user());
+        for user in USERS {
+            rig.configure(&add_user(user));
+        }
         rig.fill_limits();
         let session = session(&rig.fill(1, |_| open_session("owner".into())));
         rig.fill_session(session.0);
@@ -264,14 +285,19 @@ impl Large {
         rig.fill_channels();
         let busy = proof(&rig.fill(1, |_| claim("busy", Mode::Exclusive, 0)));
         let ticket = ticket(&rig.fill(WAITERS / 2, |_| claim("busy", Mode::Shared, LONG_MS)));
-        rig.fill(WAITERS / 4, |n| path(n, LONG_MS));
+        let first = rig.next_conn();
+        rig.fill_by((WAITERS / 4, CROWD), |n| {
+            request_as("batch", path(n, LONG_MS))
+        });
+        let batch = first..rig.next_conn();
         rig.fill(WAITERS / 4, |_| limited("tenant=1u8", LONG_MS));
+        let limited = batch.end..rig.next_conn();
         // With a rate, a server searches its pending commands for an earlier copy of each claim.
         let (name, rate) = ("default".into(), NonZeroU32::new(1_000_000));
         rig.configure(&Change::Rate { name, rate });
         rig.check("building the state", Cost::Sliced, CROWD);
-        rig.fill_by((1, 1), |_| keep_alive_as_user(session.0));
-        rig.check("the first keep-alive under new rights", Cost::AllWaiters, 1);
+        rig.fill_by((CROWD, CROWD), |_| keep_alive_as_user(session.0));
+        rig.check("the first keep-alive under new rights", Cost::Sliced, CROWD);
         let machine = rig.machine();
         assert!(machine.locks_len() >= LOCKS && machine.tickets_len() == WAITERS);
         assert!(machine.items_len() >= CHANNELS && machine.limits_len() >= LIMITS);
@@ -280,6 +306,8 @@ impl Large {
             session,
             busy,
             ticket,
+            batch,
+            limited,
         }
     }
 }
