@@ -188,6 +188,17 @@ impl Request {
     }
 }
 
+/// Whether a trial without enforcement waives the rights for a request. Rights that were given, or the
+/// cluster's secret, outlast the trial, so these are always enforced.
+fn may_be_waived(ask: &Ask) -> bool {
+    matches!(
+        need(ask),
+        RequiredRight::Identity
+            | RequiredRight::Locks { .. }
+            | RequiredRight::Everything(Verb::Read)
+    )
+}
+
 impl Node {
     /// Returns the user's name for the log, or the answer that refuses the request.
     pub(super) fn authorize(&mut self, request: &Request) -> Result<Bytes, Stop> {
@@ -216,14 +227,7 @@ impl Node {
             }
         };
         let enforcement = rights.enforcement();
-        // Rights that were given, or the cluster's secret, outlast a trial without enforcement, so
-        // these are always enforced.
-        let may_be_waived = matches!(
-            need(&request.ask),
-            RequiredRight::Identity
-                | RequiredRight::Locks { .. }
-                | RequiredRight::Everything(Verb::Read)
-        );
+        let may_be_waived = may_be_waived(&request.ask);
         if request.on_behalf_of.is_some() && !is_of_users {
             return Err(Failure::Invalid(NO_SERVICE).into());
         }

@@ -31,16 +31,18 @@ impl Lane {
 
     /// The lane in which a query begins.
     pub(super) fn of(query: &Query, zone: ZoneId, machine: &Machine) -> Self {
-        let is_short = match query {
-            Query::Events(EventQuery {
-                of: Scope::Lock(_),
-                after,
-                ..
-            }) => machine.history(zone).is_none_or(|history| {
+        let is_short = if let Query::Events(EventQuery {
+            of: Scope::Lock(_),
+            after,
+            ..
+        }) = query
+        {
+            machine.history(zone).is_none_or(|history| {
                 let mut events = history.after(after.unwrap_or_default());
                 events.nth(RECENT_EVENTS).is_none()
-            }),
-            _ => !query.is_list(),
+            })
+        } else {
+            !query.is_list()
         };
         if is_short { Self::Single } else { Self::Page }
     }

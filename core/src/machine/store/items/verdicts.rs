@@ -4,6 +4,11 @@
 //! old one. Kinds are numbered, and a channel knows the newest one by which it was judged. So an
 //! inherited bit counts as unknown, and no channel has to be visited when a kind is replaced.
 
+#![expect(
+    clippy::disallowed_types,
+    reason = "shared verdicts never change, like `Bytes`; copies would take 320 bytes for each channel"
+)]
+
 use super::Items;
 use crate::hash::hash64;
 use crate::ids::ZoneId;
