@@ -162,7 +162,7 @@ impl Machine {
     ) {
         let ticket = self.tickets.at(at);
         let counts = ticket.session().is_none() || ticket.is_static();
-        if self.level < Level::IN_TIME || !counts || !self.still_waits(at, events) {
+        if self.level < Level::IN_TIME || !self.still_waits(at, events) || !counts {
             return;
         }
         let until = self.tickets.at(at).deadline;
@@ -206,19 +206,19 @@ impl Machine {
     }
 
     /// Whether a claim still waits. If its offer has just ended, or its server has left the cluster,
-    /// it is first passed over.
+    /// it is first passed over. A worker's wait is first ended or extended, so that no wait is extended
+    /// after an answer has told of its end.
     pub(super) fn still_waits(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) -> bool {
         self.recheck_early(at);
         let ticket = self.tickets.at(at);
         if self.is_ticket_alive(ticket) {
             return true;
         }
-        if !self.outlives_deadline(ticket) {
+        if !self.outlives_deadline(ticket) && !self.may_extend_wait(ticket) {
             return false;
         }
         let (zone, id) = (ticket.zone, ticket.id);
-        self.note_silence(at);
-        self.lack_caller(at, events);
+        self.fail(at, events);
         self.budget.allow_one();
         self.wake(false, events);
         self.tickets.named(zone, &id) == Some(at)

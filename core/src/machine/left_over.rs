@@ -81,11 +81,7 @@ impl Machine {
         {
             match work {
                 Work::Session(session) => self.strip(session, events),
-                Work::Queue(queue_at) => {
-                    self.queues.set_in_work(queue_at, false);
-                    self.woken.push_back(self.queues.at(queue_at).lock);
-                    self.wake(false, events);
-                }
+                Work::Queue(queue) => self.resume(queue, events),
             }
             // A queue may have nothing to serve any more, and still takes time.
             if self.level >= Level::SENDER_TIME {

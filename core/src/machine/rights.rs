@@ -81,12 +81,16 @@ impl Machine {
         locks.any(|lock| !reach.has(lock))
     }
 
+    /// Whether the user of a waiting claim still has the right to its locks.
+    pub(super) fn is_allowed(&self, ticket: &Ticket) -> bool {
+        let user = self.user_of_claim(ticket);
+        let reach = user.and_then(|user| self.reach_of(user.zone, &user.name, Verb::Lock));
+        reach.is_none_or(|reach| !self.wants_more_than(ticket, &reach))
+    }
+
     /// Whether a claim is about to end, because its user has lost the right for it.
     pub(super) fn has_lost_right(&self, ticket: &Ticket) -> bool {
-        let user = self.user_of_claim(ticket);
-        let user = user.filter(|_| self.awaits_recheck(ticket));
-        let reach = user.and_then(|user| self.reach_of(user.zone, &user.name, Verb::Lock));
-        reach.is_some_and(|reach| self.wants_more_than(ticket, &reach))
+        self.awaits_recheck(ticket) && !self.is_allowed(ticket)
     }
 
     /// Ends those of `claims` that wait for locks which their users may no longer have. Otherwise a

@@ -165,8 +165,8 @@ impl Machine {
         };
         let at = self.queues.entry(front).ticket;
         self.recheck_early(at);
+        let alive = self.is_ticket_alive(self.tickets.at(at)) || self.extend_wait(at);
         let ticket = self.tickets.at(at);
-        let alive = self.is_ticket_alive(ticket);
         if alive && ticket.is_passed_over() {
             return; // and so is each claim behind it
         }
@@ -335,9 +335,12 @@ impl Machine {
     }
 
     /// Ends a ticket whose wait is over, with the reason. If only its offer is over, or its server
-    /// left the cluster, the claim is passed over. The caller must then
-    /// call [`Self::wake`].
+    /// left the cluster, the claim is passed over. A worker stays until its search is finished. The
+    /// caller must then call [`Self::wake`].
     pub(super) fn fail(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
+        if self.extend_wait(at) {
+            return;
+        }
         self.note_silence(at);
         if self.outlives_deadline(self.tickets.at(at)) {
             return self.lack_caller(at, events);

@@ -2,15 +2,20 @@
 
 use crate::ids::ZoneId;
 use crate::machine::Machine;
+use crate::machine::answer::{Event, Refusal};
 use crate::machine::key::KeyKind;
+use crate::machine::parts::Parts;
 use crate::machine::queue_key::QueueKey;
-use crate::machine::state::WaitQueue;
+use crate::machine::state::{Ticket, WaitQueue};
 use crate::machine::table::Ref;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
+use core::time::Duration;
 
 /// However much other zones have used, a zone gets this fraction of an entry's work.
 const SMALLEST_SHARE: usize = 64;
+/// The step by which a worker's wait is extended while its search is unfinished.
+const WAIT_EXTENSION: Duration = Duration::from_millis(10);
 
 /// The work that zones have done. Each may do half of what the others have left.
 #[derive(Debug, Default)]
@@ -52,6 +57,8 @@ pub(in crate::machine) struct Searches {
     unfinished: BTreeSet<ZoneId>,
     /// The earliest claim for limits in those queues, by zone.
     first_claims: BTreeMap<ZoneId, QueueKey>,
+    /// The queue that has left the work list, while it is served.
+    resumed: Option<Ref<WaitQueue>>,
 }
 
 impl Searches {
@@ -79,6 +86,42 @@ impl Machine {
         if !self.queues.set_in_work(queue, true) {
             self.searches.postponed.push(queue);
         }
+    }
+
+    /// Serves a queue that was left to this entry.
+    pub(in crate::machine) fn resume(&mut self, queue: Ref<WaitQueue>, events: &mut Vec<Event>) {
+        self.queues.set_in_work(queue, false);
+        self.searches.resumed = Some(queue);
+        self.woken.push_back(self.queues.at(queue).lock);
+        self.wake(false, events);
+        self.searches.resumed = None;
+    }
+
+    /// Whether a claim is that of a worker whose wait [`Self::extend_wait`] may extend.
+    pub(in crate::machine) fn may_extend_wait(&self, ticket: &Ticket) -> bool {
+        self.remembers_searches()
+            && ticket.asked().is_some_and(Parts::is_for_item)
+            && !(ticket.offered || ticket.is_passed_over())
+    }
+
+    /// Extends the wait of a worker whose time is over, if it is still unknown whether there is an item
+    /// for it. Returns whether it did.
+    pub(in crate::machine) fn extend_wait(&mut self, at: Ref<Ticket>) -> bool {
+        let ticket = self.tickets.at(at);
+        let is_left = |queue| self.queues.at(queue).in_work || self.searches.resumed == Some(queue);
+        let entries = || self.queues.entries_of(ticket);
+        let is_undecided = self.may_extend_wait(ticket)
+            && entries().any(|(_, entry)| is_left(entry.queue))
+            && self.why_over(ticket) == Refusal::NoItem
+            && self.is_allowed(ticket);
+        if is_undecided {
+            let until = self.stamp.plus(WAIT_EXTENSION);
+            self.tickets.change(at, |ticket| {
+                ticket.deadline = until;
+                ticket.callers.iter_mut().for_each(|it| it.until = until);
+            });
+        }
+        is_undecided
     }
 
     /// Ends the searches of an entry.

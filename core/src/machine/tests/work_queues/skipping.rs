@@ -7,6 +7,7 @@ use crate::machine::store::RELIST_VISITS;
 use core::ops::Range;
 
 mod budgets;
+mod late;
 
 const OUTDATED: Answer = Answer::Refused(Refusal::Outdated);
 /// The most visits to records in an entry that searches.
