@@ -13,6 +13,7 @@ use super::queue_key::QueueKey;
 use super::state::{Grant, Lock, Session};
 use super::table::Ref;
 use super::wait_queue::position_behind;
+use super::work_queue::Search;
 use super::{Machine, Origin};
 use crate::ids::{SessionId, ZoneId};
 use crate::limits::BLOCKERS_SHOWN_MAX;
@@ -42,7 +43,7 @@ pub enum DryRun {
 impl Machine {
     /// What would become of a command if it were applied at once. Holders whose time has ended
     /// still count here until they are removed. The command is treated as new, although a retry may
-    /// already have an answer.
+    /// already have an answer. A take that needs [`Self::resume_dry_run`] fails as `Outdated`.
     pub(crate) fn dry_run(&self, command: &Command) -> DryRun {
         self.foresee(command).unwrap_or_else(DryRun::Fail)
     }
@@ -81,7 +82,7 @@ impl Machine {
         let ticket = Origin::after(self.applied).ticket();
         let queue_key = QueueKey::of_claim(self.stamp, acquire.priority, ticket);
         if acquire.parts.indirect().is_some() {
-            return self.foresee_indirect((command, acquire), queue_key);
+            return self.foresee_indirect((command, acquire), queue_key, Search::of_dry_run());
         }
         let name = self.holder_to_keep(command, acquire, session);
         let claim = ClaimToDecide {

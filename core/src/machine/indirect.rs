@@ -61,8 +61,6 @@ impl Parts {
 
 const MANAGED: &str = "only servers take the counter of a limit, or a channel of a queue";
 
-const UNEXPLAINED: &str = "this worker skips too many channels to be explained; servers remember those after its first take, so explain it then";
-
 impl Acquire {
     /// Checks the keys that belong to limits and work queues.
     pub(super) fn check_indirect(&self) -> Result<(), &'static str> {
@@ -93,7 +91,7 @@ impl Acquire {
     }
 
     /// The locks of an indirect claim. A worker's key gets the taints that it tolerates.
-    fn asked(&self) -> Cow<'_, Parts> {
+    pub(super) fn asked(&self) -> Cow<'_, Parts> {
         if !self.tolerates.is_empty() && self.parts.is_for_item() {
             let Part { key, mode } = self.parts.first();
             let taints = Value::Bytes(self.tolerates.as_bytes().into());
@@ -257,17 +255,15 @@ impl Machine {
         })
     }
 
-    /// What would become of a new indirect claim.
+    /// What would become of a new indirect claim. The refusal is `Outdated` if the search is unfinished.
     pub(super) fn foresee_indirect(
         &self,
         (command, acquire): (&Command, &Acquire),
         queue_key: QueueKey,
+        mut search: Search,
     ) -> Result<DryRun, Refusal> {
-        let (asked, search) = (acquire.asked(), &mut Search::of_dry_run());
-        let resolved = self.plan_indirect((command, acquire), (&asked, queue_key), search);
-        if matches!(resolved, Err(Refusal::Outdated)) {
-            return Err(Refusal::Invalid { what: UNEXPLAINED });
-        }
+        let asked = acquire.asked();
+        let resolved = self.plan_indirect((command, acquire), (&asked, queue_key), &mut search);
         Ok(match resolved? {
             Resolved::Free { parts, .. } => DryRun::Get(visible(parts)),
             Resolved::Blocked(part) => {

@@ -66,7 +66,7 @@ pub(super) use grants::Grants;
 pub(super) use items::RELIST_VISITS;
 pub(super) use items::{
     Channel, ChannelGroup, Cursor, Items, KindBits, KindId, Marks, Reopening, Room, Scope, Turn,
-    Verdicts, Walk, WorkQueue, WorkerKind, WorkerKinds,
+    Verdicts, Walk, WalkPosition, WorkQueue, WorkerKind, WorkerKinds,
 };
 pub(super) use locks::Locks;
 pub(super) use metadata::Metadata;

@@ -3,8 +3,10 @@
 use super::selection::Selection;
 use crate::config::Reach;
 use crate::ids::{Fence, SessionId, ZoneId};
+use crate::machine::command::Command;
 use crate::machine::limit::LimitUse;
-use crate::machine::{EventSearch, HolderSearches, Machine, ReadBudget};
+use crate::machine::work_queue::ChannelScan;
+use crate::machine::{DryRun, EventSearch, HolderSearches, Machine, ReadBudget};
 use crate::time::ClusterTime;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -34,6 +36,7 @@ pub(crate) struct Progress {
     pub(super) limits: Option<(LimitUse, bool)>,
     pub(super) events: Option<EventSearch>,
     pub(super) holders: HolderSearches,
+    channels: Option<ChannelScan>,
 }
 
 impl<'a> Reader<'a> {
@@ -49,6 +52,17 @@ impl<'a> Reader<'a> {
             sight,
             now,
         }
+    }
+
+    /// What would become of a command.
+    pub(crate) fn dry_run(
+        self,
+        command: &Command,
+        progress: &mut Progress,
+        budget: &mut ReadBudget,
+    ) -> Poll<DryRun> {
+        self.machine
+            .resume_dry_run(command, &mut progress.channels, budget)
     }
 }
 

@@ -29,7 +29,7 @@ mod ready;
 mod verdicts;
 
 pub(in crate::machine) use groups::{ChannelGroup, Reopening, Room, Scope};
-pub(in crate::machine) use ready::Walk;
+pub(in crate::machine) use ready::{Walk, WalkPosition};
 pub(in crate::machine) use verdicts::{KindBits, KindId, Verdicts, WorkerKind, WorkerKinds};
 
 /// The nodes of search trees that are visited when a channel moves among the ready ones, in a large queue.
@@ -228,6 +228,13 @@ impl Items {
             let is_repeated = is_second && has_classes && self.table.at(at).priority > 0;
             (!is_repeated).then_some(at)
         })
+    }
+
+    /// Where a walk comes to an item. `None` unless it is the next one of a ready channel.
+    pub(crate) fn position_in(&self, walk: Walk, item: &Item) -> Option<WalkPosition> {
+        let channel = item.channel.as_bytes();
+        let next = self.next_item(self.channels.named(item.zone, channel)?)?;
+        (next.id == item.id).then(|| next.position_in(walk, hash64(channel)))
     }
 
     /// The hash at which the round robin of the workers with this key continues.

@@ -13,7 +13,7 @@
 use super::{ChannelOrder, Item, Take};
 use crate::hash::{hash64, hash64_after};
 use crate::ids::ZoneId;
-use crate::limits::DEADLOCK_VISITS_MAX;
+use crate::limits::SEARCH_STEPS_MAX;
 use crate::machine::Machine;
 use crate::machine::command::Mode;
 use crate::machine::indirect::Resolved;
@@ -37,12 +37,17 @@ const VERDICTS_A_STEP: usize = 8;
 /// A new kind of worker is remembered if it rejects so many channels. Otherwise the workers of many small
 /// queues would displace those of a large one.
 const REJECTIONS_REMEMBERED: usize = 16;
+/// The steps after which a dry run scans the queue instead (`scan.rs`).
+pub(super) const DRY_RUN_STEPS: usize = SEARCH_STEPS_MAX / 2;
 /// Stands for the limit at which channels wait to which too many limits apply. No limit has this name.
 const TOO_MANY_LIMITS: &str = "-";
 
 /// A search has used up its steps.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::machine) struct Unfinished;
+
+/// A channel that a worker could get, with its locks.
+pub(super) type FreeChannel = (Key, Vec<Part>);
 
 /// What a step of a search has found.
 #[derive(Debug)]
@@ -63,6 +68,8 @@ pub(in crate::machine) struct Search {
     steps_max: usize,
     steps: usize,
     findings: Vec<Finding>,
+    /// The channels to choose from, if a scan has found them already.
+    scanned: Option<Vec<FreeChannel>>,
     /// The channels that were passed, by the rules of the second level.
     pub(super) passed: usize,
 }
@@ -80,9 +87,17 @@ impl Search {
         Self::with_steps(usize::MAX)
     }
 
-    /// A search that costs a query about as much as one for a deadlock.
+    /// A search that is short enough for one slice of a query.
     pub(in crate::machine) fn of_dry_run() -> Self {
-        Self::with_steps(DEADLOCK_VISITS_MAX)
+        Self::with_steps(DRY_RUN_STEPS)
+    }
+
+    /// A search that only chooses among the channels that a scan has found.
+    pub(super) fn after_scan(free: Vec<FreeChannel>) -> Self {
+        Self {
+            scanned: Some(free),
+            ..Self::default()
+        }
     }
 
     const fn has_steps(&self) -> bool {
@@ -197,35 +212,48 @@ impl Machine {
         let Some(take) = known.or_else(|| Take::of(workers).map(Cow::Owned)) else {
             return Ok(None);
         };
-        // It does not depend on the time, so that a search has the same result in a later entry.
-        let fence = self.zones.get(&zone).map_or(0, |zone| zone.fence.get());
-        let random = hash64(&fence.to_le_bytes());
-        let (first, choices) = match take.order {
-            ChannelOrder::RoundRobin => (self.items.next_turn(zone, workers), 1),
-            ChannelOrder::Random => (random, RANDOM_CHOICES),
-            ChannelOrder::Oldest | ChannelOrder::Priority => (0, 1),
-        };
         let (order, kind) = (take.order, kind.map(|kind| kind.id));
-        let walk = Walk { order, first, kind };
-        let free = self.free_channels((queue, &take), (walk, choices), queue_key, search)?;
-        let lot = |(channel, _): &(&Key, Vec<Part>)| hash64_after(random, channel.as_bytes());
+        let (walk, choices) = self.walk_of((zone, workers), order);
+        let walk = Walk { kind, ..walk };
+        let free = match search.scanned.take() {
+            Some(free) => free,
+            None => self.free_channels((queue, &take), (walk, choices), queue_key, search)?,
+        };
+        let lot = |(channel, _): &FreeChannel| hash64_after(walk.first, channel.as_bytes());
         Ok(free.into_iter().min_by_key(lot).map(|(channel, parts)| {
             let turn = (order == ChannelOrder::RoundRobin).then(|| Turn {
                 workers: workers.clone(),
-                channel: channel.clone(),
+                channel,
             });
             Resolved::free(parts, turn)
         }))
     }
 
+    /// How workers go through the ready channels, and among how many free ones they choose.
+    pub(super) fn walk_of(
+        &self,
+        (zone, workers): (ZoneId, &Key),
+        order: ChannelOrder,
+    ) -> (Walk, usize) {
+        // It does not depend on the time, so that a search has the same result in a later entry.
+        let fence = self.zones.get(&zone).map_or(0, |zone| zone.fence.get());
+        let (first, choices) = match order {
+            ChannelOrder::RoundRobin => (self.items.next_turn(zone, workers), 1),
+            ChannelOrder::Random => (hash64(&fence.to_le_bytes()), RANDOM_CHOICES),
+            ChannelOrder::Oldest | ChannelOrder::Priority => (0, 1),
+        };
+        let kind = None;
+        (Walk { order, first, kind }, choices)
+    }
+
     /// The first channels of a walk that a worker could get, each with its locks.
-    fn free_channels<'a>(
-        &'a self,
-        (queue, take): (&'a WorkQueue, &Take),
+    fn free_channels(
+        &self,
+        (queue, take): (&WorkQueue, &Take),
         (walk, most): (Walk, usize),
         queue_key: QueueKey,
         search: &mut Search,
-    ) -> Result<Vec<(&'a Key, Vec<Part>)>, Unfinished> {
+    ) -> Result<Vec<FreeChannel>, Unfinished> {
         let (zone, mut free) = (queue.zone, Vec::new());
         let groups = self.open_groups(queue, queue_key, search)?;
         for at in self.items.ready(queue, &groups, walk) {
@@ -238,7 +266,7 @@ impl Machine {
                 continue;
             }
             match self.locks_of_channel((zone, channel), queue_key) {
-                Ok(parts) => free.push((channel, parts)),
+                Ok(parts) => free.push((channel.clone(), parts)),
                 Err(lock) if self.stops_whole_queue(zone, &lock) => break,
                 Err(lock) => search.note(Finding::Blocked(at, lock), 1)?,
             }

@@ -79,7 +79,7 @@ impl Node {
                 let place = place.filter(|_| !self.hides((identity, zone), *ticket));
                 Reply::Position { place, slot, stamp }
             }
-            Query::Explain(command) => self.dry_run_reply(command, reader, budget),
+            Query::Explain(command) => ready!(self.dry_run_reply(command, reader, progress, budget)),
             Query::Sessions(query) => {
                 let page = ready!(reader.sessions(query, progress, budget));
                 Reply::Sessions { page, slot }
@@ -168,19 +168,20 @@ impl Node {
         &self,
         command: &Command,
         reader: Reader<'_>,
+        progress: &mut Progress,
         budget: &mut ReadBudget,
-    ) -> Reply {
+    ) -> Poll<Reply> {
         if matches!(command.operation, Operation::Configure(_)) {
             budget.count(CONFIG_WORK);
         }
-        let mut outcome = self.machine.dry_run(command);
+        let mut outcome = ready!(reader.dry_run(command, progress, budget));
         if let DryRun::Fail(refusal) = &mut outcome {
             leave_out_others(refusal, reader.sight);
         }
-        Reply::DryRun {
+        Poll::Ready(Reply::DryRun {
             outcome,
             slot: self.machine.applied(),
             stamp: reader.now,
-        }
+        })
     }
 }

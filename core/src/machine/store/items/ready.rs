@@ -29,7 +29,30 @@ pub(in crate::machine) struct Walk {
 }
 
 /// The position of a channel in a walk: whether it is in the second of two ranges, and its rank.
-pub(super) type WalkPosition = (bool, Rank);
+pub(in crate::machine) type WalkPosition = (bool, Rank);
+
+impl NextItem {
+    /// The ranks of its channel, which has this hash: by age, by hash and by priority.
+    const fn ranks(&self, hash: u64) -> [Rank; 3] {
+        let class = u8::MAX - self.priority;
+        [
+            (0, self.turn, self.id),
+            (0, hash, self.id),
+            (class, self.turn, self.id),
+        ]
+    }
+
+    /// Where a walk first comes to its channel, which has this hash.
+    pub(super) const fn position_in(&self, walk: Walk, hash: u64) -> WalkPosition {
+        let [by_age, by_hash, by_priority] = self.ranks(hash);
+        match walk.order {
+            ChannelOrder::Oldest => (false, by_age),
+            ChannelOrder::Priority if self.priority > 0 => (false, by_priority),
+            ChannelOrder::Priority => (true, by_age),
+            ChannelOrder::Random | ChannelOrder::RoundRobin => (hash < walk.first, by_hash),
+        }
+    }
+}
 
 /// The next items of some ready channels of a queue.
 #[derive(Clone, Debug, Default)]
@@ -48,13 +71,9 @@ impl Ready {
 
     /// The orders that list the channel with this hash, each with the channel's rank.
     fn orders(&mut self, hash: u64, next: &NextItem) -> impl Iterator<Item = (&mut Ranked, Rank)> {
-        let class = u8::MAX - next.priority;
-        let all = [
-            (&mut self.by_age, (0, next.turn, next.id)),
-            (&mut self.by_hash, (0, hash, next.id)),
-            (&mut self.by_priority, (class, next.turn, next.id)),
-        ];
-        all.into_iter().take(if next.priority > 0 { 3 } else { 2 })
+        let all = [&mut self.by_age, &mut self.by_hash, &mut self.by_priority];
+        let all = all.into_iter().zip(next.ranks(hash));
+        all.take(if next.priority > 0 { 3 } else { 2 })
     }
 
     pub(super) fn insert(&mut self, hash: u64, next: &NextItem, weight: u64) {

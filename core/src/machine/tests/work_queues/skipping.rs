@@ -5,6 +5,7 @@ use super::*;
 use crate::limits::{CLAIM_LIMITS_MAX, SEARCH_STEPS_MAX, SELECTORS_MAX, WORKER_KINDS_KEPT};
 use crate::machine::store::RELIST_VISITS;
 use core::ops::Range;
+use core::task::Poll;
 
 mod budgets;
 mod late;
@@ -329,19 +330,39 @@ fn a_channel_with_too_many_limits_returns_when_one_is_removed() {
     assert_eq!(offers(&events), [worker]);
 }
 
-#[test]
-fn a_dry_run_searches_only_a_part_of_a_queue_and_says_so() {
-    let mut world = World::new();
-    world.audits = false;
-    world.push_unwanted(0..2000);
-    let operation = take_by(r#"host="up""#, ChannelOrder::Oldest, 0);
+/// The outcome of a dry run that must take several short slices.
+fn explained(world: &mut World, operation: &Operation) -> DryRun {
     let command = world.encode(Validity::ALWAYS, Client::None, operation.clone());
-    let command = codec::decode(&command).unwrap();
-    let outcome = world.machine.dry_run(&command);
-    assert!(matches!(outcome, DryRun::Fail(Refusal::Invalid { .. })));
-    world.run(&operation);
-    let outcome = world.machine.dry_run(&command);
-    assert_eq!(outcome, DryRun::Fail(Refusal::NoItem));
+    let (command, machine) = (codec::decode(&command).unwrap(), &world.machine);
+    let (mut scan, mut slices) = (None, 0);
+    loop {
+        let slice = || machine.resume_dry_run(&command, &mut scan, &mut ReadBudget::new(4096));
+        let (outcome, visits) = machine.count_visits(slice);
+        assert!(visits < SEARCH_STEPS_MAX * 2, "{visits}");
+        if let Poll::Ready(outcome) = outcome {
+            assert!(slices > 2, "{outcome:?}");
+            return outcome;
+        }
+        slices += 1;
+    }
+}
+
+#[test]
+fn a_dry_run_past_many_channels_takes_slices_and_names_the_channel_of_the_take() {
+    for order in ChannelOrder::ALL {
+        let mut world = World::new();
+        world.audits = false;
+        world.limit("per-tenant", "tenant", 0);
+        world.load((0..2000).map(|n| push_to(&format!("n={n}u32"), 9)));
+        world.run(&push_to(r#"host="up", tenant=1u8"#, 9));
+        let take = take_by(r#"host="up""#, order, 0);
+        assert_eq!(explained(&mut world, &take), DryRun::Fail(Refusal::NoItem));
+        for (n, priority) in [(0, 0), (1, 2), (0, 5)] {
+            world.run(&push_to(&format!(r#"host="up", n={n}u8"#), priority));
+        }
+        let outcome = explained(&mut world, &take);
+        assert_eq!(outcome, DryRun::Get(world.get(&take).parts), "{order:?}");
+    }
 }
 
 #[test]
