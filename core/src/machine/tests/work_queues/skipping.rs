@@ -122,7 +122,8 @@ impl World {
     }
 }
 
-/// The costs of takes and releases beside skipped channels and kinds of idle workers.
+/// The costs of takes and releases beside skipped channels and kinds of idle workers. The last two are
+/// those of an unrelated claim and release: the visits to other records, and those to locks.
 fn costs(channels: usize, kinds: usize) -> Vec<u64> {
     let mut world = World::new();
     world.audits = false;
@@ -165,10 +166,15 @@ fn costs(channels: usize, kinds: usize) -> Vec<u64> {
             assert_eq!(world.decide(Client::None, &take).0, no_item);
         }));
     }
-    costs.push(world.cost(|world| {
-        let unrelated = world.get(&job(r#"tenant="other""#, 0));
-        world.run(&give_back(&unrelated));
-    }));
+    let unrelated = |world: &mut World| {
+        let grant = world.get(&job(r#"tenant="other""#, 0));
+        world.run(&give_back(&grant));
+    };
+    unrelated(&mut world);
+    let before = (world.machine.visits(), world.machine.locks.visits());
+    unrelated(&mut world);
+    let of_locks = world.machine.locks.visits() - before.1;
+    costs.extend([world.machine.visits() - before.0 - of_locks, of_locks]);
     costs
 }
 
@@ -186,9 +192,12 @@ fn takes_and_releases_cost_the_same_beside_a_hundred_times_the_skipped_channels(
 fn the_same_holds_beside_all_kinds_of_workers_which_an_unrelated_release_does_not_wake() {
     let (few, many) = (costs(100, SELECTORS_MAX), costs(400, SELECTORS_MAX));
     assert_at_most_twice(&few, &many);
-    // The workers' own locks make the index of all locks deeper.
-    let release = many.len() - 1;
-    assert_at_most_twice(&costs(100, 1)[release..], &many[release..]);
+    let unrelated = |costs: &[u64]| *costs.last_chunk::<2>().unwrap();
+    let (alone, beside) = (unrelated(&costs(100, 1)), unrelated(&many));
+    assert_eq!(alone[0], beside[0]);
+    // Each kind of worker has a lock. The claim adds and removes two locks, each by a binary search among all.
+    let deeper = 4 * u64::from(SELECTORS_MAX.ilog2());
+    assert!(beside[1] <= alone[1] + deeper, "{alone:?} {beside:?}");
 }
 
 #[test]
