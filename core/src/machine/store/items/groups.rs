@@ -165,12 +165,25 @@ impl Items {
         }
     }
 
-    /// Removes a group if it is empty.
+    /// Removes a group if it is empty, and the reopenings that concern no other one.
     pub(super) fn tidy_up_group(&mut self, at: Ref<ChannelGroup>) {
         if self.parked.get(&at.raw()).is_some_and(Ready::is_empty) {
             self.parked.remove(&at.raw());
             self.delist_group(at);
-            self.groups.remove(at);
+            let group = self.groups.remove(at);
+            let (zone, (limit, lock)) = (group.zone, hashes_of(group.blocker.as_bytes()));
+            for scope in [Scope::Dissolve, Scope::Limit, Scope::Lock(lock)] {
+                self.tidy_up_reopening(Reopening { zone, limit, scope });
+            }
+        }
+    }
+
+    /// Removes a reopening that has no group left.
+    fn tidy_up_reopening(&mut self, reopening: Reopening) {
+        if self.first_group_of(reopening).is_none()
+            && let Some(at) = self.pending.remove(&reopening)
+        {
+            self.reopenings.remove(at);
         }
     }
 
@@ -213,25 +226,21 @@ impl Items {
         Ref::from_raw(*slot)
     }
 
-    fn next_reopening(&self, zone: ZoneId) -> Option<(Reopening, Ref<Reopening>)> {
+    fn next_reopening(&self, zone: ZoneId) -> Option<Reopening> {
         let (limit, scope) = (0, Scope::Dissolve);
         let mut all = self.pending.range(Reopening { zone, limit, scope }..);
-        let (reopening, at) = all.next().filter(|(it, _)| it.zone == zone)?;
-        Some((*reopening, *at))
+        all.next().map(|(it, _)| *it).filter(|it| it.zone == zone)
     }
 
     /// Does one step of the zone's pending reopenings. Returns false if there is none.
     pub(crate) fn continue_reopening(&mut self, zone: ZoneId) -> bool {
-        let Some((reopening, at)) = self.next_reopening(zone) else {
+        let Some(reopening) = self.next_reopening(zone) else {
             return false;
         };
         match self.first_group_of(reopening) {
             Some(group) if reopening.scope == Scope::Dissolve => self.shrink(group),
             Some(group) => self.set_room(group, Room::All),
-            None => {
-                self.pending.remove(&reopening);
-                self.reopenings.remove(at);
-            }
+            None => self.tidy_up_reopening(reopening),
         }
         true
     }

@@ -390,3 +390,19 @@ fn a_channel_whose_item_failed_goes_behind_those_that_were_ready() {
         assert_eq!(world.drain(ChannelOrder::Oldest), order);
     }
 }
+
+#[test]
+fn a_reopening_ends_with_its_groups_although_no_worker_searches() {
+    let (mut world, zone) = (World::new(), ZoneId::new(0));
+    world.limit("paused", "name", 0);
+    let item = world.push("a", "", How::default());
+    assert!(world.is_idle());
+    world.limit("paused", "name", 1);
+    world.run(&Operation::RemoveLimit {
+        name: "paused".into(),
+    });
+    assert!(world.machine.items.has_reopening(zone));
+    let queue = queue();
+    world.run(&Operation::DropItem { queue, item });
+    assert!(!world.machine.items.has_reopening(zone));
+}
