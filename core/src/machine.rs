@@ -43,6 +43,7 @@ use history::Histories;
 use index::Hasher;
 use left_over::LeftOver;
 use level::{Level, Upgrade};
+use limit::Reviews;
 use recheck::Recheck;
 use snapshot::Schedule;
 use state::{Grace, Lock, Zone};
@@ -287,6 +288,7 @@ pub struct Machine {
     metadata: Metadata,
     users: Users,
     rules: Rules,
+    reviews: Reviews,
     items: Items,
     workers: Workers,
     searches: Searches,

@@ -164,7 +164,7 @@ impl Machine {
         )?;
         let queues = self.queues.iter().filter(|(_, it)| it.in_work).count();
         must(
-            queues + over == self.work.len(),
+            queues + over + self.reviews.len() == self.work.len(),
             "a line that can be served is being worked on",
         )
     }

@@ -51,6 +51,11 @@ impl Machine {
             Operation::Cancel { ticket }
             | Operation::Confirm { ticket }
             | Operation::CallerLeft { ticket, .. } => wanted(ticket),
+            Operation::SetLimit { .. } | Operation::RemoveLimit { .. }
+                if self.remembers_searches() =>
+            {
+                self.workers.count_in(zone)
+            }
             Operation::SetLimit { .. } | Operation::RemoveLimit { .. } => {
                 return self.queues.len() / QUEUES_A_UNIT;
             }

@@ -17,7 +17,10 @@ use super::command::{Acquire, Command, Mode};
 use super::dedup::RequestSource;
 use super::dry_run::DryRun;
 use super::hold::Wanted;
-use super::key::{Key, KeyKind, LIMITS_NAME, TOLERATES_NAME, Value, is_counter};
+use super::key::{
+    Key, KeyKind, LIMIT_NAME, LIMITS_NAME, TOLERATES_NAME, Value, is_counter, text_in,
+};
+use super::limit::Limit;
 use super::parts::{Part, Parts};
 use super::queue_key::QueueKey;
 use super::state::{Lock, Outcome, QueueEntry, Ticket, TicketAction, WaitQueue};
@@ -440,6 +443,24 @@ impl Machine {
             next = Some(self.stand(at, wanted, next));
         }
         self.tickets.change(at, |ticket| ticket.entries = next);
+    }
+
+    /// Lets a claim without an offer wait at its counter of a limit, unless it is about to be refused. The
+    /// caller must then call [`Self::wake`].
+    pub(super) fn wait_for_limit(&mut self, at: Ref<Ticket>, limit: &Limit) {
+        let own = self.tickets.at(at).asked().and_then(Parts::indirect);
+        let counter = own.and_then(|own| {
+            let n = own.key.permits().filter(|n| *n <= limit.capacity())?;
+            let counters = self.counters(limit.zone, own.key.as_bytes(), n).ok()?;
+            let is_of_limit = |it: &Part| text_in(it.key.as_bytes(), LIMIT_NAME) == &*limit.name;
+            counters.into_iter().find(is_of_limit)
+        });
+        let Some(counter) = counter else {
+            return self.wait_for_own_pairs(at);
+        };
+        self.wait_only_for(at, core::slice::from_ref(&counter));
+        let lock = self.locks.named(limit.zone, counter.key.as_bytes());
+        self.woken.extend(lock);
     }
 
     /// Takes an indirect claim without an offer out of its queues. It waits for its own pairs, where it

@@ -55,6 +55,7 @@ impl Machine {
             _ if self.level < Level::SENDER_TIME => ZoneId::default(),
             Work::Queue(at) => self.locks.at(self.queues.at(at).lock).zone,
             Work::Session(at) => self.sessions.at(at).zone,
+            Work::Review((zone, _)) => zone,
         };
         self.work.push(zone, work);
     }
@@ -82,6 +83,7 @@ impl Machine {
             match work {
                 Work::Session(session) => self.strip(session, events),
                 Work::Queue(queue) => self.resume(queue, events),
+                Work::Review(limit) => self.continue_review(limit, events),
             }
             // A queue may have nothing to serve any more, and still takes time.
             if self.level >= Level::SENDER_TIME {

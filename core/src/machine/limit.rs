@@ -16,6 +16,7 @@ use super::state::{Lock, Ticket};
 use super::store::Scope;
 use super::table::Ref;
 use super::u64_of;
+use crate::hash::hash64;
 use crate::ids::ZoneId;
 use crate::limits::PERMITS_MAX;
 use alloc::boxed::Box;
@@ -24,10 +25,12 @@ use alloc::vec::Vec;
 use core::fmt;
 
 mod group;
+mod review;
 mod usage;
 mod view;
 
 pub use group::Group;
+pub(super) use review::{Review, Reviews};
 pub(crate) use usage::LimitUse;
 pub use view::LimitView;
 
@@ -64,6 +67,17 @@ impl Limit {
     pub(crate) fn list_key(&self) -> Key {
         Key::counter(&self.name, self.group.raw())
     }
+}
+
+/// The hash of a limit's name. Its overrides have the same.
+pub(super) fn hash_of_limit(name: &str) -> u64 {
+    let (limit, _) = name.split_once('/').unwrap_or((name, ""));
+    hash64(limit.as_bytes())
+}
+
+/// That hash for the limit of a counter.
+pub(super) fn hash_of_counted(counter: &[u8]) -> u64 {
+    hash_of_limit(text_in(counter, LIMIT_NAME))
 }
 
 /// Checks the name of a limit, or of an override as `LIMIT/OVERRIDE`.
@@ -191,20 +205,23 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let (limit, is_new) = self.plan_limit(zone, limit)?;
+        let name = limit.name.clone();
+        self.reviews.check_none(zone, &name)?;
         if is_new && limit.overrides().is_some() {
-            self.take_out_overridden(&limit);
+            if !self.remembers_searches() {
+                self.take_out_overridden(&limit);
+            }
             self.items.reopen_limit(zone, &limit.name, Scope::Dissolve);
         } else {
             self.items.reopen_limit(zone, &limit.name, Scope::Limit);
         }
         self.rules.put(limit);
-        self.reconsider(zone, events);
+        self.reconsider(zone, &name, events);
         Ok(Answer::LimitSet { is_new })
     }
 
-    /// Takes the claims to which a new override applies out of the queues of its limit. Otherwise they
-    /// would wait behind claims with which they share no counter. The caller must then call
-    /// [`Self::wake`].
+    /// Takes the claims to which a new override applies out of the queues of its limit, by the rules of
+    /// the second level. The caller must then call [`Self::wake`].
     fn take_out_overridden(&mut self, by: &Limit) {
         let is_of_limit = |lock: &&Lock| {
             lock.zone == by.zone && by.overrides() == Some(text_in(&lock.key, LIMIT_NAME))
@@ -235,27 +252,27 @@ impl Machine {
         name: &str,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let overrides = u64_of(self.rules.remove(self.limit_named(zone, name)?));
+        let at = self.limit_named(zone, name)?;
+        self.reviews.check_none(zone, name)?;
+        let overrides = u64_of(self.rules.remove(at));
         self.dissolve_groups_of(zone, name);
-        self.reconsider(zone, events);
+        self.reconsider(zone, name, events);
         Ok(Answer::LimitRemoved { overrides })
     }
 
-    /// Serves the queues in which claims wait because of limits, after these have changed. It walks
-    /// all wait queues: an index would cost every wait, for a command that only admins send.
-    fn reconsider(&mut self, zone: ZoneId, events: &mut Vec<Event>) {
+    /// Serves the queues in which claims wait because of limits, after this one has changed. At the
+    /// second level, that walks all wait queues.
+    fn reconsider(&mut self, zone: ZoneId, name: &str, events: &mut Vec<Event>) {
+        if self.remembers_searches() {
+            return self.begin_review(zone, name, events);
+        }
         let waits_for_limits = |at: &Ref<Lock>| {
             let lock = self.locks.at(*at);
             let kind = KeyKind::of(&lock.key);
             lock.zone == zone && matches!(kind, KeyKind::Counter | KeyKind::Workers)
         };
         let locks = self.queues.iter().map(|(_, queue)| queue.lock);
-        let mut locks: Vec<Ref<Lock>> = locks.filter(waits_for_limits).collect();
-        if self.remembers_searches() {
-            // Claims yield to earlier workers, but no claim knows those at other counters.
-            let is_for_workers = |at| KeyKind::of(&self.locks.at(at).key) == KeyKind::Workers;
-            locks.sort_by_cached_key(|at| (is_for_workers(*at), self.first_turn_at(*at)));
-        }
+        let locks: Vec<Ref<Lock>> = locks.filter(waits_for_limits).collect();
         self.budget.spend_visits(self.queues.len());
         self.woken.extend(locks);
         self.budget.allow_one();

@@ -340,6 +340,8 @@ pub(super) enum Work {
     Queue(Ref<WaitQueue>),
     /// A session that has ended still has grants or tickets.
     Session(Ref<Session>),
+    /// A limit has changed, and has claims that were not reviewed yet.
+    Review((ZoneId, u64)),
 }
 
 /// The minimum for all ttls after a change of leader. What was valid when the new leader started

@@ -115,6 +115,9 @@ impl Machine {
         for (_, queue) in self.queues.iter().filter(|(_, queue)| !queue.in_work) {
             let front = self.queues.front(queue).map(|at| self.ticket_at(at));
             let front = front.filter(|it| self.is_ticket_alive(it) && !it.is_passed_over());
+            let lock = &self.locks.at(queue.lock).key;
+            let front =
+                front.filter(|it| !self.reviews.is_pending((it.zone, it.queue_key()), lock));
             if let Some(claim) = front.and_then(|ticket| Some((ticket, ticket.asked()?))) {
                 let is_free = matches!(
                     self.resolve_ticket(claim, &mut Search::unlimited()),

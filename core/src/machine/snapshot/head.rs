@@ -2,6 +2,7 @@
 //! starts.
 
 use super::form::{ReadResult, Reader, SnapshotReadError, Writer};
+use super::searches::{put_review, take_review};
 use crate::config::Shared;
 use crate::entry::Start;
 use crate::ids::{Ballot, Boot, Epoch, Fence, NodeId, Round, SessionId, Slot, TicketId, ZoneId};
@@ -30,7 +31,7 @@ const VERSION_OF_FIRST_LEVEL: u16 = 10;
 /// mask before it.
 const MASKED: usize = 64;
 /// Marks a pass over the waiting claims, which can only be the first item of work.
-const RECHECK: u8 = 9;
+const RECHECK: u8 = 4;
 
 /// The version in which a machine is written.
 pub(super) fn version_of(machine: &Machine) -> u16 {
@@ -74,7 +75,9 @@ pub(super) fn put_all(to: &mut Writer<'_>, machine: &Machine) {
     }
     to.count(usize::from(machine.recheck.is_some()) + machine.work.len());
     machine.recheck.iter().for_each(|it| put_recheck(to, it));
-    machine.work.iter().for_each(|work| put_work(to, *work));
+    for work in machine.work.iter() {
+        put_work(to, machine, *work);
+    }
 }
 
 fn put_start(to: &mut Writer<'_>, start: Start) {
@@ -234,7 +237,7 @@ pub(super) fn take_command_id(from: &mut Reader<'_>, machine: &mut Machine) -> R
     Ok(())
 }
 
-fn put_work(to: &mut Writer<'_>, work: Work) {
+fn put_work(to: &mut Writer<'_>, machine: &Machine, work: Work) {
     match work {
         Work::Queue(queue) => {
             to.u8(1);
@@ -243,6 +246,10 @@ fn put_work(to: &mut Writer<'_>, work: Work) {
         Work::Session(session) => {
             to.u8(2);
             to.name(session);
+        }
+        Work::Review(limit) => {
+            to.u8(3);
+            put_review(to, machine, limit);
         }
     }
 }
@@ -276,7 +283,8 @@ pub(super) fn take_work(from: &mut Reader<'_>, machine: &mut Machine) -> ReadRes
             machine.recheck = Some(take_recheck(from)?);
             return Ok(());
         }
-        other => return from.bad(1, "a kind of work, 1 or 2", other.into()),
+        3 if from.version >= 13 => take_review(from, machine)?,
+        other => return from.bad(1, "a kind of work that this version has", other.into()),
     };
     machine.work.push(ZoneId::default(), work);
     Ok(())

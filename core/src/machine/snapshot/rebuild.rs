@@ -36,6 +36,7 @@ impl Machine {
                     let session = self.sessions.peek(*at);
                     session.is_some_and(|session| session.ending.is_some()) && over.insert(at.raw())
                 }
+                Work::Review(limit) => self.reviews.get(*limit).is_some(),
             };
             if !is_due_once {
                 return Err(Violation("what is left to do is there, and listed once"));

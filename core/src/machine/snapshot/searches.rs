@@ -1,13 +1,17 @@
-//! What the searches for channels remember, as bytes. It exists from the third level on.
+//! What the searches for channels and the reviews of limits remember, as bytes. It exists from the third
+//! level on.
 
 use super::form::{ReadResult, Reader, Writer};
+use super::indirect::FULL_NAME_BYTES_MAX;
 use super::kept::take_text;
 use super::records::{SnapshotRecord, take_key};
 use super::stored::{Expected, Restorable, has_zone};
 use crate::ids::{TicketId, ZoneId};
 use crate::limits::{LIMIT_NAME_BYTES_MAX, WORKER_KINDS_KEPT};
 use crate::machine::key::Key;
+use crate::machine::limit::Review;
 use crate::machine::queue_key::QueueKey;
+use crate::machine::state::Work;
 use crate::machine::store::{
     ChannelGroup, KindBits, KindId, Marks, Reopening, Room, Scope, Verdicts, WorkerKind,
     WorkerKinds,
@@ -53,6 +57,35 @@ pub(super) fn take_extension(from: &mut Reader<'_>) -> ReadResult<(u64, Marks)> 
     Ok((resumed, Marks { group, verdicts }))
 }
 
+fn put_turn(to: &mut Writer<'_>, turn: QueueKey) {
+    let (came, ticket) = turn.numbers();
+    to.stamp(came);
+    to.u64(ticket.get());
+}
+
+fn take_turn(from: &mut Reader<'_>) -> ReadResult<QueueKey> {
+    let (came, ticket) = (from.stamp()?, TicketId::new(from.u64()?));
+    Ok(QueueKey::of_numbers(came, ticket))
+}
+
+pub(super) fn put_review(to: &mut Writer<'_>, machine: &Machine, limit: (ZoneId, u64)) {
+    let Some(review) = machine.reviews.get(limit) else {
+        panic!("a review in the work list is unfinished");
+    };
+    to.u32(limit.0.get());
+    to.short_string(review.name.as_bytes());
+    put_turn(to, review.after);
+}
+
+/// Reads a review into the machine, and returns the work for it.
+pub(super) fn take_review(from: &mut Reader<'_>, machine: &mut Machine) -> ReadResult<Work> {
+    let zone = ZoneId::new(from.u32()?);
+    let name = take_text(from, FULL_NAME_BYTES_MAX)?.into();
+    let after = take_turn(from)?;
+    let work = machine.reviews.insert(zone, Review { name, after });
+    work.map_or_else(|| from.bad(0, "one review of a limit", 0), Ok)
+}
+
 impl SnapshotRecord for ChannelGroup {
     fn put(&self, to: &mut Writer<'_>) {
         to.u32(self.zone.get());
@@ -61,10 +94,8 @@ impl SnapshotRecord for ChannelGroup {
         match self.room {
             Room::None => to.u8(1),
             Room::Before(claim) => {
-                let (came, ticket) = claim.numbers();
                 to.u8(2);
-                to.stamp(came);
-                to.u64(ticket.get());
+                put_turn(to, claim);
             }
             Room::All => to.u8(3),
         }
@@ -77,10 +108,7 @@ impl SnapshotRecord for ChannelGroup {
             blocker: Key::copied(take_key(from)?),
             room: match from.u8()? {
                 1 => Room::None,
-                2 => {
-                    let (came, ticket) = (from.stamp()?, TicketId::new(from.u64()?));
-                    Room::Before(QueueKey::of_numbers(came, ticket))
-                }
+                2 => Room::Before(take_turn(from)?),
                 3 => Room::All,
                 other => return from.bad(1, "the room of a lock, 1 to 3", other.into()),
             },

@@ -6,11 +6,17 @@ use crate::ids::ZoneId;
 use crate::machine::audit::{Checked, Violation, must};
 use crate::machine::hold::Wanted;
 use crate::machine::holder_counts::Conversions;
+use crate::machine::key::is_counter;
+use crate::machine::limit::hash_of_counted;
 use crate::machine::order::{self, Side, TreeLinks};
+use crate::machine::queue_key::QueueKey;
 use crate::machine::state::{Lock, QueueEntry, Ticket, WaitQueue};
 use crate::machine::table::{Ref, Table};
+use at_limits::AtLimits;
 use core::iter::successors;
 use core::mem::replace;
+
+mod at_limits;
 
 /// The queues of all locks that claims wait for.
 #[derive(Debug, Default)]
@@ -19,6 +25,8 @@ pub(in crate::machine) struct Queues {
     entries: Table<QueueEntry>,
     /// The number of entries.
     waiting: PerZone,
+    /// The entries at counters, without those of offers.
+    at_limits: AtLimits,
 }
 
 tables!(Queues in queues: Table<WaitQueue> { WaitQueue in table, QueueEntry in entries });
@@ -71,6 +79,15 @@ impl Queues {
     /// The number of entries before this one in its queue.
     pub(crate) fn rank(&self, at: Ref<QueueEntry>) -> u32 {
         order::rank(&self.entries, at)
+    }
+
+    /// The first claim after this turn that waits at a counter of the limit with this hash.
+    pub(crate) fn next_at_limit(
+        &self,
+        limit: (ZoneId, u64),
+        after: QueueKey,
+    ) -> Option<(QueueKey, Ref<QueueEntry>)> {
+        self.at_limits.next(limit, after)
     }
 
     /// The queue entries of a claim, in the order of keys.
@@ -137,6 +154,12 @@ impl Queues {
         let ticket = tickets.at(entry.ticket);
         if ticket.offered {
             locks.take(self.table.at(queue).lock, packed_mode, self);
+        } else if ticket.asked().is_some() {
+            let key = &locks.at(self.table.at(queue).lock).key;
+            if is_counter(key) {
+                let limit = (ticket.zone, hash_of_counted(key));
+                self.at_limits.insert(limit, ticket.own_queue_key(), at);
+            }
         }
         let (queue, queue_key) = (self.table.at_mut(queue), ticket.queue_key());
         let is_before = |entry: &QueueEntry| tickets.at(entry.ticket).queue_key() < queue_key;
@@ -163,6 +186,7 @@ impl Queues {
             panic!("an entry is in its queue");
         };
         queue.entries = order::remove(&mut self.entries, root, at);
+        self.at_limits.remove(at);
         if offered {
             queue.offered -= 1;
             locks.give(queue.lock, packed_mode);
@@ -225,6 +249,8 @@ impl Queues {
             let is_sound = order::is_sound(&self.entries, queue.entries);
             must(is_sound, "a wait queue counts its entries")?;
         }
+        let turn_of = |at| Some(tickets.at(self.entries.peek(at)?.ticket).own_queue_key());
+        must(self.at_limits.is_sound(turn_of), "a limit finds its claims")?;
         let entries = self.entries.iter();
         let zones = entries.map(|(_, entry)| (tickets.at(entry.ticket).zone, 1));
         must(self.waiting.counts(zones), "zones count waiting claims")

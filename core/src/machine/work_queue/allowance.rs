@@ -111,7 +111,8 @@ impl Machine {
         let is_left = |queue| self.queues.at(queue).in_work || self.searches.resumed == Some(queue);
         let entries = || self.queues.entries_of(ticket);
         let is_undecided = self.may_extend_wait(ticket)
-            && entries().any(|(_, entry)| is_left(entry.queue))
+            && (entries().any(|(_, entry)| is_left(entry.queue))
+                || self.reviews.are_in(ticket.zone))
             && self.why_over(ticket) == Refusal::NoItem
             && self.is_allowed(ticket);
         if is_undecided {

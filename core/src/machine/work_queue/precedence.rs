@@ -45,12 +45,19 @@ impl Machine {
         if !self.remembers_searches() || !(is_unfinished || self.is_behind()) {
             return decision;
         }
+        let is_reviewing = self.reviews.are_in(zone);
+        if is_reviewing && own.kind() == KeyKind::Limited {
+            let counters = self.counters(zone, own.as_bytes(), 1).unwrap_or_default();
+            if self.reviews.delay((zone, turn), &counters) {
+                return Err(Refusal::Outdated);
+            }
+        }
         let deferred = |key: &Key| {
             let lock = self.locks.named(zone, key.as_bytes());
             lock.filter(|at| self.is_deferred(*at))
         };
         let is_open = match &decision {
-            Err(Refusal::NoItem) => is_unfinished || deferred(own).is_some(),
+            Err(Refusal::NoItem) => is_unfinished || is_reviewing || deferred(own).is_some(),
             Err(Refusal::Limited { limit, .. }) => {
                 deferred(&limit.counter).is_some_and(|at| self.has_free_permit(at))
             }
@@ -67,6 +74,17 @@ impl Machine {
         } else {
             decision
         }
+    }
+
+    /// Checks a lock that keeps a worker from a channel. If it is a counter with room whose earlier claims
+    /// are left to a later entry, they may leave a permit for the worker.
+    pub(super) fn check_decided(&self, zone: ZoneId, lock: &Key) -> Result<(), Unfinished> {
+        let is_open = |at| self.is_deferred(at) && self.has_free_permit(at);
+        let may_be_open = !self.work.is_empty() || self.searches.are_unfinished_in(zone);
+        if may_be_open && self.locks.named(zone, lock.as_bytes()).is_some_and(is_open) {
+            return Err(Unfinished);
+        }
+        Ok(())
     }
 
     /// Whether the queue of a lock is left to a later entry.

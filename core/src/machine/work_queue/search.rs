@@ -42,7 +42,7 @@ pub(super) const DRY_RUN_STEPS: usize = SEARCH_STEPS_MAX / 2;
 /// Stands for the limit at which channels wait to which too many limits apply. No limit has this name.
 const TOO_MANY_LIMITS: &str = "-";
 
-/// A search has used up its steps.
+/// A search has used up its steps, or depends on claims that are left to a later entry.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::machine) struct Unfinished;
 
@@ -266,9 +266,17 @@ impl Machine {
                 continue;
             }
             match self.locks_of_channel((zone, channel), queue_key) {
+                Ok(parts) if self.reviews.delay((zone, queue_key), &parts) => {
+                    return Err(Unfinished);
+                }
                 Ok(parts) => free.push((channel.clone(), parts)),
-                Err(lock) if self.stops_whole_queue(zone, &lock) => break,
-                Err(lock) => search.note(Finding::Blocked(at, lock), 1)?,
+                Err(lock) => {
+                    self.check_decided(zone, &lock)?;
+                    if self.stops_whole_queue(zone, &lock) {
+                        break;
+                    }
+                    search.note(Finding::Blocked(at, lock), 1)?;
+                }
             }
             if free.len() == most {
                 break;
@@ -291,8 +299,10 @@ impl Machine {
         };
         let mut open = Vec::new();
         for at in queue.groups_with(needed) {
-            let room = self.room_at(queue.zone, &self.items.group(at).blocker);
+            let blocker = &self.items.group(at).blocker;
+            let room = self.room_at(queue.zone, blocker);
             if room < needed {
+                self.check_decided(queue.zone, blocker)?;
                 search.note(Finding::Closed(at, room), 1)?;
                 continue;
             }

@@ -172,16 +172,26 @@ impl Machine {
             let mut queues = counters.iter().map(|it| text_in(it, QUEUE_NAME));
             queues.any(|queue| queue.is_empty() || queue == name)
         };
-        let is_ready = |name| {
-            let queue = self.items.queue(zone, name);
-            queue.is_some_and(|it| it.ready() > 0)
-        };
         let all = self.workers.in_zone(zone).filter(|(key, take)| {
             let name = key.queue();
             let accepts = |it| text_in(it, QUEUE_NAME) == name && self.accepts(zone, take, it);
-            may_count(name) && is_ready(name) || channel.is_some_and(accepts)
+            may_count(name) && self.has_ready_channels(zone, name) || channel.is_some_and(accepts)
         });
         self.in_turn(zone, all)
+    }
+
+    /// The locks of the workers whose queue has ready channels.
+    pub(in crate::machine) fn workers_with_ready_channels(&self, zone: ZoneId) -> Vec<Ref<Lock>> {
+        let all = self.workers.in_zone(zone);
+        self.in_turn(
+            zone,
+            all.filter(|(key, _)| self.has_ready_channels(zone, key.queue())),
+        )
+    }
+
+    fn has_ready_channels(&self, zone: ZoneId, queue: &str) -> bool {
+        let queue = self.items.queue(zone, queue);
+        queue.is_some_and(|it| it.ready() > 0)
     }
 
     /// Whether a counter may have kept workers from a channel. One that stops a whole queue needs no group,

@@ -10,7 +10,8 @@ use super::{Items, WorkQueue};
 use crate::hash::hash64;
 use crate::ids::ZoneId;
 use crate::machine::audit::{Checked, must};
-use crate::machine::key::{Key, LIMIT_NAME, text_in};
+use crate::machine::key::Key;
+use crate::machine::limit::{hash_of_counted, hash_of_limit};
 use crate::machine::queue_key::QueueKey;
 use crate::machine::table::Ref;
 use crate::machine::work_queue::Item;
@@ -61,14 +62,9 @@ pub(in crate::machine) struct Reopening {
 /// lock, and its slot.
 pub(super) type GroupEntry = (ZoneId, u64, bool, u64, u32);
 
-fn hash_of_limit(name: &str) -> u64 {
-    let (limit, _) = name.split_once('/').unwrap_or((name, ""));
-    hash64(limit.as_bytes())
-}
-
 /// The hashes of a lock's limit, and of the lock.
 fn hashes_of(lock: &[u8]) -> (u64, u64) {
-    (hash_of_limit(text_in(lock, LIMIT_NAME)), hash64(lock))
+    (hash_of_counted(lock), hash64(lock))
 }
 
 impl ChannelGroup {
