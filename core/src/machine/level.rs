@@ -142,8 +142,12 @@ impl Machine {
     fn raise_level(&mut self, number: u16) {
         match Level::new(number) {
             Some(level) => {
+                let had_groups = self.remembers_searches();
                 self.level = self.level.max(level);
                 self.regroup_work();
+                if !had_groups && self.remembers_searches() {
+                    self.defer_all_workers();
+                }
             }
             None if number > Level::LATEST.get() => self.upgrade.unknown = Some(number),
             None => {}

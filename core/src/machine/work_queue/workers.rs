@@ -139,6 +139,16 @@ impl Machine {
         }
     }
 
+    /// Lets all waiting workers search again, so that their blocked channels join groups.
+    pub(in crate::machine) fn defer_all_workers(&mut self) {
+        let zones = self.workers.0.iter();
+        let locks = zones.flat_map(|(zone, all)| self.in_turn(*zone, all.iter()));
+        let queues: Vec<_> = locks.filter_map(|at| self.locks.at(at).queue).collect();
+        for queue in queues {
+            self.defer(queue);
+        }
+    }
+
     /// The turn of the first worker or claim that waits for this lock.
     pub(in crate::machine) fn first_turn_at(&self, lock: Ref<Lock>) -> Option<QueueKey> {
         let front = self.queues.front(self.queues.of(self.locks.at(lock))?)?;

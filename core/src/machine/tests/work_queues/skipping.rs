@@ -10,6 +10,7 @@ use core::task::Poll;
 mod budgets;
 mod late;
 mod reviews;
+mod progress;
 
 const OUTDATED: Answer = Answer::Refused(Refusal::Outdated);
 /// The most visits to records in an entry that searches.
