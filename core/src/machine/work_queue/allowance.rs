@@ -125,9 +125,12 @@ impl Machine {
         is_undecided
     }
 
-    /// Ends the searches of an entry.
+    /// Ends the searches of an entry. The earliest claim gets the steps of the next one first, because
+    /// later ones would undo its work.
     pub(in crate::machine) fn end_searches(&mut self) {
-        for queue in core::mem::take(&mut self.searches).postponed {
+        let mut queues = core::mem::take(&mut self.searches).postponed;
+        queues.sort_by_cached_key(|at| self.first_turn_at(self.queues.at(*at).lock));
+        for queue in queues {
             self.queues.set_in_work(queue, false);
             self.defer(queue);
         }

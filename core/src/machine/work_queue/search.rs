@@ -156,10 +156,24 @@ impl Machine {
         for finding in search.findings {
             match finding {
                 Finding::Closed(group, room) => self.items.set_room(group, room),
-                Finding::Surplus(group) => self.items.shrink(group),
+                Finding::Surplus(group) => self.shrink(group),
                 Finding::Rejected(item) if is_known => self.judge(item),
                 Finding::Rejected(_) => {}
                 Finding::Blocked(item, lock) => self.park(item, &lock),
+            }
+        }
+    }
+
+    /// Takes a channel out of an open group. Its lock may then wake no worker, so those that wait for the
+    /// channel search again.
+    fn shrink(&mut self, group: Ref<ChannelGroup>) {
+        let Some(item) = self.items.shrink(group).map(|at| self.items.at(at)) else {
+            return;
+        };
+        let (zone, channel) = (item.zone, item.channel.clone());
+        for lock in self.workers_for_channel(zone, channel.as_bytes()) {
+            if let Some(queue) = self.locks.at(lock).queue {
+                self.postpone(zone, queue);
             }
         }
     }

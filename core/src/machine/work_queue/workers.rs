@@ -97,7 +97,7 @@ impl Machine {
     }
 
     /// The workers to wake for a channel. If they wait and a limit stops it, it waits at that limit.
-    fn workers_for_channel(&mut self, zone: ZoneId, channel: &[u8]) -> Vec<Ref<Lock>> {
+    pub(super) fn workers_for_channel(&mut self, zone: ZoneId, channel: &[u8]) -> Vec<Ref<Lock>> {
         let queue = text_in(channel, QUEUE_NAME);
         let has_workers = self.workers.of_queue(zone, queue).next().is_some();
         let is_waiting = |item: &Item| item.state == ItemState::Waiting;

@@ -126,11 +126,11 @@ impl Items {
         self.mark(at, |marks| marks.group = Some(group));
     }
 
-    /// Takes one channel out of a group. The group ends with its last one.
-    pub(crate) fn shrink(&mut self, group: Ref<ChannelGroup>) {
-        if let Some(oldest) = self.parked.get(&group.raw()).and_then(Ready::oldest) {
-            self.mark(oldest, |marks| marks.group = None);
-        }
+    /// Takes one channel out of a group, and returns its next item. The group ends with its last one.
+    pub(crate) fn shrink(&mut self, group: Ref<ChannelGroup>) -> Option<Ref<Item>> {
+        let oldest = self.parked.get(&group.raw()).and_then(Ready::oldest)?;
+        self.mark(oldest, |marks| marks.group = None);
+        Some(oldest)
     }
 
     pub(crate) fn set_room(&mut self, at: Ref<ChannelGroup>, room: Room) {
@@ -234,7 +234,9 @@ impl Items {
             return false;
         };
         match self.first_group_of(reopening) {
-            Some(group) if reopening.scope == Scope::Dissolve => self.shrink(group),
+            Some(group) if reopening.scope == Scope::Dissolve => {
+                self.shrink(group);
+            }
             Some(group) => self.set_room(group, Room::All),
             None => self.tidy_up_reopening(reopening),
         }

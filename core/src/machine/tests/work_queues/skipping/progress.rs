@@ -17,3 +17,23 @@ fn a_worker_that_waited_before_the_rise_of_the_level_gets_the_next_permit() {
     );
     assert_eq!(offers(&world.run(&give_back(&holder))), [worker]);
 }
+
+#[test]
+fn a_worker_gets_the_permit_after_a_claim_beside_many_open_groups() {
+    let mut world = World::new();
+    world.limit("per-tenant", "tenant", 1);
+    world.queued(Client::None, wait("idle=any"));
+    let tenants = (0..=8).map(|n| format!("tenant={n}u32"));
+    let holders: Vec<_> = tenants.map(|it| world.get(&job(&it, 0))).collect();
+    let (ticket, _) = world.queued(Client::None, job("tenant=8u32", 60_000));
+    let (worker, _) = world.queued(Client::None, wait("tenant=8u32"));
+    world.load((0..=8).map(|n| push_to(&format!("tenant={n}u32"), 0)));
+    for holder in &holders {
+        world.run(&give_back(holder));
+    }
+    let (Answer::Granted(claim), _) = world.told(Client::None, Operation::Confirm { ticket })
+    else {
+        panic!("the claim has an offer");
+    };
+    assert_eq!(offers(&world.run(&give_back(&claim))), [worker]);
+}
