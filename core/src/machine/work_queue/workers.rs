@@ -109,7 +109,9 @@ impl Machine {
         if self.locks.get(zone, channel).is_some_and(is_taken) {
             return Vec::new();
         }
+        // A group that is being dissolved would lose the channel, and with it the workers.
         let full = self.full_counter_of(zone, channel);
+        let full = full.filter(|_| !self.items.has_reopening(zone));
         if self.remembers_searches() {
             // Otherwise pushes could outrun the searches.
             self.judge(next);

@@ -37,3 +37,23 @@ fn a_worker_gets_the_permit_after_a_claim_beside_many_open_groups() {
     };
     assert_eq!(offers(&world.run(&give_back(&claim))), [worker]);
 }
+
+#[test]
+fn a_worker_gets_an_item_that_came_while_groups_were_dissolved() {
+    let mut world = slow_world();
+    world.limit("per-tenant", "tenant", 1);
+    let holder = world.get(&job(r#"tenant="a""#, 0));
+    world.get(&job(r#"tenant="big""#, 0));
+    let (worker, _) = world.queued(Client::None, wait(r#"tenant="a""#));
+    for n in 0..20 {
+        world.run(&push_to(&format!(r#"n={n}u32, tenant="big""#), 0));
+    }
+    // The worker's kind rejects all of them from here on, so its searches need no steps.
+    world.run(&set("per-tenant/x", "x", Some(1)));
+    world.run(&take());
+    world.run(&set("per-tenant/y", "y", Some(1)));
+    assert!(world.machine.items.has_reopening(ZoneId::new(0)));
+    world.run(&push_to(r#"tenant="a""#, 0));
+    world.run(&take_by(r#"tenant="big""#, ChannelOrder::Oldest, 0));
+    assert_eq!(offers(&world.run(&give_back(&holder))), [worker]);
+}
