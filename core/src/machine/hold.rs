@@ -219,6 +219,7 @@ impl Machine {
             if let Some(queue) = lock.queue {
                 self.serve(queue, dead_are_free, events);
             }
+            self.searches.is_resumed = false;
             if self.workers.is_empty() {
                 self.locks.tidy_up(lock_at, &mut self.queues);
             } else {

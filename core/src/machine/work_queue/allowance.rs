@@ -53,7 +53,10 @@ pub(in crate::machine) struct Searches {
     /// The wait queues whose first claim depends on an unfinished search. They join the work list at the
     /// end of the entry, so that they are tried only once in it.
     postponed: Vec<Ref<WaitQueue>>,
-    /// The zones of those queues.
+    /// Whether the claim that is being served comes straight from the work list. Each earlier worker is
+    /// then either deferred or known to be blocked.
+    pub(in crate::machine) is_resumed: bool,
+    /// The zones of the postponed queues.
     unfinished: BTreeSet<ZoneId>,
     /// The earliest claim for limits in those queues, by zone.
     first_claims: BTreeMap<ZoneId, QueueKey>,
@@ -93,6 +96,7 @@ impl Machine {
         self.queues.set_in_work(queue, false);
         self.searches.resumed = Some(queue);
         self.woken.push_back(self.queues.at(queue).lock);
+        self.searches.is_resumed = self.woken.len() == 1;
         self.wake(false, events);
         self.searches.resumed = None;
     }

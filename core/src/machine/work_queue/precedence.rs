@@ -29,7 +29,11 @@ impl Machine {
         if self.searches.have_claim_before(zone, turn) {
             return Err(Unfinished);
         }
-        let rivals = self.rivals((zone, turn), parts);
+        let mut rivals = self.rivals((zone, turn), parts);
+        if self.searches.is_resumed {
+            // Searches for them would empty the groups that the claim's own search needs, again and again.
+            rivals.retain(|(lock, _)| self.is_deferred(*lock));
+        }
         self.first_with_channel(zone, rivals)
     }
 

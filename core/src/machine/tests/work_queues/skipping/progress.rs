@@ -57,3 +57,21 @@ fn a_worker_gets_an_item_that_came_while_groups_were_dissolved() {
     world.run(&take_by(r#"tenant="big""#, ChannelOrder::Oldest, 0));
     assert_eq!(offers(&world.run(&give_back(&holder))), [worker]);
 }
+
+#[test]
+fn an_early_and_a_late_worker_do_not_undo_each_others_searches() {
+    let mut world = slow_world();
+    world.limit("per-tenant", "tenant", 2);
+    world.queued(Client::None, wait("idle=any"));
+    for n in 0..12 {
+        let text = format!("tenant={n}u32");
+        world.get(&job(&text, 0));
+        let both = Acquire::of(Parts::one(pairs(&text).limited(2).unwrap(), Shared), LEASE);
+        let wait_ms = 60_000;
+        world.run(&Operation::Acquire(Acquire { wait_ms, ..both }));
+        world.run(&push_to(&text, 0));
+    }
+    world.run(&wait(""));
+    let events = world.run(&push_to(r#"tenant="free""#, 0));
+    assert_eq!(offers(&events).len(), 1);
+}
