@@ -37,6 +37,9 @@ const VERDICTS_A_STEP: usize = 8;
 /// A new kind of worker is remembered if it rejects so many channels. Otherwise the workers of many small
 /// queues would displace those of a large one.
 const REJECTIONS_REMEMBERED: usize = 16;
+/// The kinds of all waiting workers are remembered whenever their queue has a multiple of so many ready
+/// channels.
+const READY_REMEMBERED: usize = 64;
 /// The steps after which a dry run scans the queue instead (`scan.rs`).
 pub(super) const DRY_RUN_STEPS: usize = SEARCH_STEPS_MAX / 2;
 /// Stands for the limit at which channels wait to which too many limits apply. No limit has this name.
@@ -185,6 +188,18 @@ impl Machine {
             let waiting = self.workers.of_queue(zone, workers.queue());
             let waits = |key: &Key| self.workers.has(zone, key);
             for key in waiting.map(|(key, _)| key).chain([workers]) {
+                self.items.add_kind(zone, key, waits);
+            }
+        }
+    }
+
+    /// Remembers the kinds that wait for a growing queue. Otherwise their first search would have to judge
+    /// all of its channels for all of them.
+    pub(super) fn add_waiting_kinds(&mut self, zone: ZoneId, queue: &str) {
+        let ready = self.items.queue(zone, queue).map_or(0, WorkQueue::ready);
+        if ready.is_multiple_of(READY_REMEMBERED) {
+            let waits = |key: &Key| self.workers.has(zone, key);
+            for (key, _) in self.workers.of_queue(zone, queue) {
                 self.items.add_kind(zone, key, waits);
             }
         }

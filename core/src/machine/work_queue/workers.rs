@@ -114,6 +114,7 @@ impl Machine {
         let full = full.filter(|_| !self.items.has_reopening(zone));
         if self.remembers_searches() {
             // Otherwise pushes could outrun the searches.
+            self.add_waiting_kinds(zone, queue);
             self.judge(next);
             full.iter().for_each(|counter| self.park(next, counter));
         }

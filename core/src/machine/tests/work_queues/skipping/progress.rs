@@ -75,3 +75,18 @@ fn an_early_and_a_late_worker_do_not_undo_each_others_searches() {
     let events = world.run(&push_to(r#"tenant="free""#, 0));
     assert_eq!(offers(&events).len(), 1);
 }
+
+#[test]
+fn a_backlog_that_grew_beside_waiting_workers_needs_no_long_search() {
+    let mut world = World::new();
+    world.audits = false;
+    for n in 0..40 {
+        world.run(&wait(&format!("idle={n}u32")));
+    }
+    for first in (0..5000).step_by(100) {
+        world.push_unwanted(first..first + 100);
+    }
+    let before = world.machine.applied().get();
+    assert_eq!(offers(&world.run(&push_to("idle=0u32", 0))).len(), 1);
+    assert!(world.machine.applied().get() - before <= 2);
+}
