@@ -13,7 +13,7 @@
 use super::{ChannelOrder, Item, Take};
 use crate::hash::{hash64, hash64_after};
 use crate::ids::ZoneId;
-use crate::limits::SEARCH_STEPS_MAX;
+use crate::limits::{SEARCH_STEPS_MAX, WORKER_KINDS_KEPT};
 use crate::machine::Machine;
 use crate::machine::command::Mode;
 use crate::machine::indirect::Resolved;
@@ -71,6 +71,8 @@ pub(in crate::machine) struct Search {
     steps_max: usize,
     steps: usize,
     findings: Vec<Finding>,
+    /// Whether it had no step left for a channel that the worker rejects.
+    ends_at_rejection: bool,
     /// The channels to choose from, if a scan has found them already.
     scanned: Option<Vec<FreeChannel>>,
     /// The channels that were passed, by the rules of the second level.
@@ -109,6 +111,7 @@ impl Search {
 
     fn note(&mut self, finding: Finding, steps: usize) -> Result<(), Unfinished> {
         if !self.has_steps() {
+            self.ends_at_rejection = matches!(finding, Finding::Rejected(_));
             return Err(Unfinished);
         }
         self.steps += steps;
@@ -152,7 +155,9 @@ impl Machine {
         } else {
             1
         };
-        if rejections.count() >= needed {
+        // The search that has the steps then serves this kind too. It displaces none, or none might finish.
+        let joins = search.ends_at_rejection && self.items.kinds_in(zone).len() < WORKER_KINDS_KEPT;
+        if joins || rejections.count() >= needed {
             self.add_kinds(zone, workers);
         }
         let is_known = !search.findings.is_empty() && self.items.kind_of(zone, workers).is_some();

@@ -90,3 +90,17 @@ fn a_backlog_that_grew_beside_waiting_workers_needs_no_long_search() {
     assert_eq!(offers(&world.run(&push_to("idle=0u32", 0))).len(), 1);
     assert!(world.machine.applied().get() - before <= 2);
 }
+
+#[test]
+fn new_kinds_of_workers_share_one_search() {
+    let mut world = World::new();
+    world.audits = false;
+    world.push_unwanted(0..2 * SEARCH_STEPS_MAX);
+    let take = |n| take_by(&format!("new={n}u32"), ChannelOrder::Oldest, 0);
+    world.load((0..7).map(take));
+    world.run(&take(0));
+    world.run(&take(1));
+    for n in 2..7 {
+        assert_eq!(world.refusal_of(take(n)), Refusal::NoItem);
+    }
+}
