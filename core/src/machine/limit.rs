@@ -19,6 +19,7 @@ use super::u64_of;
 use crate::hash::hash64;
 use crate::ids::ZoneId;
 use crate::limits::PERMITS_MAX;
+use crate::pairs::RawPair;
 use alloc::boxed::Box;
 use alloc::string::ToString;
 use alloc::vec::Vec;
@@ -211,13 +212,29 @@ impl Machine {
             if !self.remembers_searches() {
                 self.take_out_overridden(&limit);
             }
-            self.items.reopen_limit(zone, &limit.name, Scope::Dissolve);
+            if self.may_free_channels(&limit) {
+                self.items.reopen_limit(zone, &limit.name, Scope::Dissolve);
+            }
         } else {
             self.items.reopen_limit(zone, &limit.name, Scope::Limit);
         }
         self.rules.put(limit);
         self.reconsider(zone, &name, events);
         Ok(Answer::LimitSet { is_new })
+    }
+
+    /// Whether channels may wait at a counter that a new override replaces. If it gives all values of its
+    /// limit, that is one counter.
+    fn may_free_channels(&self, by: &Limit) -> bool {
+        let own = by.group.as_key().as_bytes();
+        let limit = by.overrides().and_then(|it| self.rules.get(by.zone, it));
+        let counter = limit.and_then(|limit| {
+            let found = limit.group.raw().map(|it| RawPair::named(own, it.name));
+            let given = found.map(|pair| pair.filter(|it| *it != it.any()));
+            let values: Vec<RawPair<'_>> = given.collect::<Option<_>>()?;
+            Some(Key::counter(&limit.name, values.into_iter()))
+        });
+        counter.is_none_or(|it| self.items.has_group_at(by.zone, it.as_bytes()))
     }
 
     /// Takes the claims to which a new override applies out of the queues of its limit, by the rules of

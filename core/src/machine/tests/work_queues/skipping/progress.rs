@@ -104,3 +104,15 @@ fn new_kinds_of_workers_share_one_search() {
         assert_eq!(world.refusal_of(take(n)), Refusal::NoItem);
     }
 }
+
+#[test]
+fn an_override_for_another_tenant_leaves_a_backlog_in_its_group() {
+    let mut world = slow_world();
+    world.limit("per-tenant", "tenant", 0);
+    world.load((0..5).map(|n| push_to(&format!(r#"n={n}u32, tenant="big""#), 0)));
+    world.run(&take());
+    world.run(&set("per-tenant/a", r#"tenant="a""#, Some(1)));
+    assert!(world.is_idle());
+    world.run(&set("per-tenant/big", r#"tenant="big""#, Some(1)));
+    world.get(&take());
+}
