@@ -11,6 +11,7 @@ use crate::machine::audit::{Checked, must};
 use crate::machine::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, text_in};
 use crate::machine::parts::Part;
 use crate::machine::queue_key::QueueKey;
+use crate::machine::selector::Selector;
 use crate::machine::state::Lock;
 use crate::machine::table::Ref;
 use crate::pairs::RawPair;
@@ -113,6 +114,10 @@ impl Machine {
         let full = self.full_counter_of(zone, channel);
         let full = full.filter(|_| !self.items.has_reopening(zone));
         if self.remembers_searches() {
+            let workers = self.workers.of_queue(zone, queue);
+            let selectors = workers.filter_map(|(_, take)| take.selector.as_ref());
+            let terms: usize = selectors.map(Selector::terms).sum();
+            self.searches.matched.spend(zone, terms * channel.len());
             // Otherwise pushes could outrun the searches.
             self.add_waiting_kinds(zone, queue);
             self.judge(next);

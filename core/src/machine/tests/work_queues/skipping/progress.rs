@@ -116,3 +116,15 @@ fn an_override_for_another_tenant_leaves_a_backlog_in_its_group() {
     world.run(&set("per-tenant/big", r#"tenant="big""#, Some(1)));
     world.get(&take());
 }
+
+#[test]
+fn pushes_that_long_selectors_make_costly_are_left_to_later_entries() {
+    let mut world = World::new();
+    world.audits = false;
+    for n in 0..100 {
+        let terms: Vec<_> = (0..64).map(|k| format!("x={}u32", 64 * n + k)).collect();
+        world.run(&wait(&terms.join(" or ")));
+    }
+    world.push_unwanted(0..100);
+    assert!((1..20).contains(&world.items().len()));
+}
