@@ -25,7 +25,7 @@ const JOBS_MAX: usize = SNAPSHOT_CHUNKS_OPEN + 5 + LOADS_MAX;
 
 /// A job for the thread.
 pub(crate) enum SnapshotJob<T> {
-    Chunk(Slot, u32, Bytes, Option<Received>),
+    Chunk(Slot, u32, Bytes, Option<Box<Received>>),
     Done(SnapshotId, u32, Vec<SnapshotId>),
     GiveUp,
     Load(SnapshotId, u32),
@@ -172,7 +172,7 @@ fn run<T>(keeper: &mut dyn Keeper<T>, job: SnapshotJob<T>) -> JobResult<T> {
     let (doing, event) = match job {
         SnapshotJob::Chunk(slot, index, bytes, received) => {
             if let Some(received) = received {
-                keeper.receive(received);
+                keeper.receive(*received);
             }
             let written = keeper.chunk(slot, index, &bytes);
             ("written", written.map(|()| JobResult::Stored(slot, index)))

@@ -18,7 +18,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
         bytes: Bytes,
         received: Option<Received>,
     ) {
-        let chunk = SnapshotJob::Chunk(slot, index, bytes, received);
+        let chunk = SnapshotJob::Chunk(slot, index, bytes, received.map(Box::new));
         if !self.snapshots.begin(chunk) {
             self.inputs.push(Input::ChunkStored { slot, index });
         }

@@ -79,7 +79,9 @@ impl Node {
                 let place = place.filter(|_| !self.hides((identity, zone), *ticket));
                 Reply::Position { place, slot, stamp }
             }
-            Query::Explain(command) => ready!(self.dry_run_reply(command, reader, progress, budget)),
+            Query::Explain(command) => {
+                ready!(self.dry_run_reply(command, reader, progress, budget))
+            }
             Query::Sessions(query) => {
                 let page = ready!(reader.sessions(query, progress, budget));
                 Reply::Sessions { page, slot }

@@ -9,8 +9,8 @@ use core::task::Poll;
 
 mod budgets;
 mod late;
-mod reviews;
 mod progress;
+mod reviews;
 
 const OUTDATED: Answer = Answer::Refused(Refusal::Outdated);
 /// The most visits to records in an entry that searches.
