@@ -28,8 +28,8 @@ enum Cost {
     Point,
     /// It concerns many records, and takes as many rounds as it needs.
     Sliced,
-    /// It visits each waiting claim or queue in one round. Only a change of a limit does.
-    AllWaiters,
+    /// It removes the overrides of a limit in one round.
+    AllOverrides,
 }
 
 impl Cost {
@@ -38,7 +38,7 @@ impl Cost {
         match self {
             Self::Point if requests == 1 => WAITERS / 4 * 3,
             Self::Point | Self::Sliced => ROUND_MAX,
-            Self::AllWaiters => ROUND_MAX + 4 * WAITERS,
+            Self::AllOverrides => ROUND_MAX + 40 * LIMITS,
         }
     }
 }

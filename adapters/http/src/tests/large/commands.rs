@@ -1,7 +1,7 @@
 //! All commands of the native protocol. Those of a crowd concern different records where that matters.
 
 use super::CROWD;
-use super::Cost::{self, AllWaiters, Point, Sliced};
+use super::Cost::{self, AllOverrides, Point, Sliced};
 use super::rig::tag_of;
 use super::state::{
     LONG_MS, Large, answer, claim, claim_of, keep_alive_as_user, key, limited, open_session, proof,
@@ -84,7 +84,7 @@ pub(super) fn end_all(large: &mut Large) {
     rig.fill(1, |_| Ask::RemoveLimit {
         name: "repo".into(),
     });
-    rig.check("remove a limit with many overrides", AllWaiters, 1);
+    rig.check("remove a limit with many overrides", AllOverrides, 1);
     let before = rig.machine().tickets_len();
     rig.fill(1, |_| force(&large.busy, None));
     rig.check("force a lock that many readers wait for", Sliced, 1);
@@ -322,9 +322,9 @@ impl Sender<'_> {
             ticket: ticket(&queued[n]),
         });
         let set = |name: &str, n| set_limit(format!("{name}{n}"), &format!("x={n}u32"));
-        self.search("set a limit", AllWaiters, |n| set("new", n));
-        self.search("set an override", AllWaiters, |n| set("tenant/", n));
-        self.search("remove a limit", AllWaiters, |n| Ask::RemoveLimit {
+        self.search("set a limit", Sliced, |n| set("new", n));
+        self.search("set an override", Sliced, |n| set("tenant/", n));
+        self.search("remove a limit", Sliced, |n| Ask::RemoveLimit {
             name: format!("new{n}"),
         });
     }

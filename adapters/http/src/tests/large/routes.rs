@@ -1,7 +1,7 @@
 //! All routes. Each is called once, and then a crowd repeats what its handler asked of the node.
 
 use super::CROWD;
-use super::Cost::{self, AllWaiters, Point, Sliced};
+use super::Cost::{self, Point, Sliced};
 use super::state::{LONG_MS, Large, claim, ticket};
 use crate::context::WAIT_MARGIN;
 use crate::routes::{OPERATIONS, find};
@@ -44,15 +44,15 @@ const CALLS: &[(Cost, &str)] = &[
     ),
     (Sliced, "GET /v1/locks?sort=waiting()&limit=1000"),
     (Sliced, "GET /v1/limits?limit=1000"),
-    (AllWaiters, "PUT /v1/limits/http?group=http&max=1"),
+    (Sliced, "PUT /v1/limits/http?group=http&max=1"),
     (
-        AllWaiters,
+        Sliced,
         "PUT /v1/limits/http/overrides/one?group=http%3D1u8&max=2",
     ),
     (Sliced, "GET /v1/limits/repo"),
     (Sliced, "GET /v1/limits/http/overrides/one"),
-    (AllWaiters, "DELETE /v1/limits/http/overrides/one"),
-    (AllWaiters, "DELETE /v1/limits/http"),
+    (Sliced, "DELETE /v1/limits/http/overrides/one"),
+    (Sliced, "DELETE /v1/limits/http"),
     (Point, "POST /v1/queues/http/items?attempts=1"),
     (Point, "POST /v1/queues/http:take?ttl=1h"),
     (Point, "POST <location>:done"),
