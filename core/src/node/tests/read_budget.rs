@@ -337,6 +337,7 @@ fn a_page_costs_no_more_in_a_larger_state() {
 #[test]
 fn scans_delay_neither_one_lock_nor_a_plain_page_nor_another_connection() {
     let mut large = Large::new(ROWS).with_budget(4 * TINY);
+    let alone = large.rounds_for(3, Ask::Stale(sorted_list()));
     let scans = (0..1_000).map(|_| large.request(2, Ask::Stale(sorted_list())).1);
     let scans = scans.collect();
     large.round(scans);
@@ -352,7 +353,7 @@ fn scans_delay_neither_one_lock_nor_a_plain_page_nor_another_connection() {
     );
     assert!(rounds_for(3, Ask::Stale(plain)) <= 2);
     // It waits for one scan of the other connection, not for all.
-    assert!(rounds_for(3, Ask::Stale(sorted_list())) < ROWS);
+    assert!(rounds_for(3, Ask::Stale(sorted_list())) <= 2 * alone + 2);
 }
 
 #[test]

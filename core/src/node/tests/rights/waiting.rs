@@ -324,20 +324,18 @@ fn a_server_that_has_just_started_judges_no_user() {
     let mut world = world();
     world.start(1);
     world.principal = key_of("lock");
-    let tag = world.ask(1, Client::None, acquire(LOCK, 0));
-    assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::NoQuorum)));
+    let claim = world.ask(1, Client::None, acquire(LOCK, 0));
     // The server cannot tell either whether an API key is unknown, because the key may be newer
     // than the server's configuration.
     let key = path(LOCK);
     let look = Ask::Stale(Query::Inspect { key });
     world.principal = key_of("stranger");
-    let tag = world.ask(1, Client::None, look.clone());
-    assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::NoQuorum)));
+    let look = world.ask(1, Client::None, look);
+    assert_eq!([claim, look].map(|tag| world.reply(tag)), [None, None]);
     world.run(MS * 2_000);
     let unknown = Failure::Unauthenticated(Unauthenticated::UnknownKey);
-    let said = ask_as(&mut world, "stranger", look);
-    assert_eq!(said, Reply::Failed(unknown));
-    granted(&mut world, "lock", acquire(LOCK, 0));
+    assert_eq!(world.reply(look), Some(&Reply::Failed(unknown)));
+    assert!(matches!(world.answer(claim), Answer::Granted { .. }));
 }
 
 /// A user has a new API key beside the old one, which is never removed.
