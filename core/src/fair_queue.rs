@@ -7,7 +7,7 @@ use core::ops::Bound::{Excluded, Included};
 
 mod room;
 
-pub use room::{LaneCounts, has_room, with_reserve};
+pub use room::{LaneCounts, has_room};
 
 /// The items that keep their order among each other.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]

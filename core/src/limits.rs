@@ -1,7 +1,6 @@
 //! The limits of a cluster, its log and its locks. When one is reached, the request gets an answer
 //! that says so. The limits of one connection are in `wire::client`.
 
-use crate::fair_queue::with_reserve;
 use core::time::Duration;
 
 /// Members of a cluster, including those that do not vote.
@@ -359,6 +358,11 @@ pub const SESSION_SHOWN_MAX: usize = 10;
 pub const HOLDERS_SHOWN_MAX: usize = 100;
 /// Waiters shown with one lock.
 pub const WAITERS_SHOWN_MAX: usize = 100;
+
+/// The most items in a fair queue that takes `most` from any lane.
+pub const fn with_reserve(most: usize) -> usize {
+    most + most / 4
+}
 
 const _: () = {
     assert!(COMMAND_BYTES_MAX < ENTRY_BYTES_MAX);

@@ -2,12 +2,8 @@
 //! not.
 
 use super::Lane;
+use crate::limits::with_reserve;
 use alloc::collections::BTreeMap;
-
-/// The most items in a queue that takes `most` from any lane.
-pub const fn with_reserve(most: usize) -> usize {
-    most + most / 4
-}
 
 /// Whether a queue with `total` items takes another one of a lane that has `own` of them.
 ///

@@ -1,4 +1,5 @@
 use super::*;
+use crate::limits::with_reserve;
 use alloc::vec::Vec;
 use proptest::prelude::*;
 

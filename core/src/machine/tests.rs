@@ -34,7 +34,6 @@ mod history;
 mod hold;
 mod kill;
 mod limited;
-mod live_holders;
 mod modes;
 mod once;
 mod quota;

@@ -2,8 +2,7 @@
 
 use super::earlier::OPEN_MAX;
 use super::{Load, Node};
-use crate::fair_queue::with_reserve;
-use crate::limits::{HELD_OUTPUTS_MAX, MEMBERS_MAX};
+use crate::limits::{HELD_OUTPUTS_MAX, MEMBERS_MAX, with_reserve};
 use alloc::vec::Vec;
 
 /// Requests of peers that catch up: each member may want entries, and a window of chunks.

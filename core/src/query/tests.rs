@@ -13,6 +13,7 @@ use alloc::vec;
 use bytes::Bytes;
 use core::time::Duration;
 
+mod live_holders;
 mod slices;
 
 fn sessions(

@@ -2,8 +2,7 @@
 
 use super::acceptor::HINT_SLOTS;
 use super::{Bounds, Leading, Replica};
-use crate::fair_queue::with_reserve;
-use crate::limits::SNAPSHOT_CHUNKS_OPEN;
+use crate::limits::{SNAPSHOT_CHUNKS_OPEN, with_reserve};
 use alloc::vec;
 use alloc::vec::Vec;
 
