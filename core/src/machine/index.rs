@@ -8,10 +8,10 @@ use crate::ids::ZoneId;
 use alloc::vec::Vec;
 use hashbrown::HashTable;
 
-/// The number of tables, each of which grows separately. Growing one moves about 1/256 of all records.
-/// With a million records that blocks the loop for a fraction of a millisecond instead of a
-/// hundred.
-const SHARDS: usize = 256;
+/// The number of tables, each of which grows separately. Growing one moves about 1/1024 of all records.
+/// Each is a miss of the processor's cache, so with a million records that blocks the loop for half a
+/// millisecond instead of hundreds.
+const SHARDS: usize = 1024;
 
 /// Hashes names with the seed of this machine.
 #[derive(Clone, Copy, Debug, Default)]
