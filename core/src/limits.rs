@@ -332,7 +332,7 @@ pub const SELECTORS_MAX: usize = 256;
 pub const WORKER_KINDS_KEPT: usize = SELECTORS_MAX + 64;
 /// Steps of the searches for channels in one entry, of which one zone gets half. A step skips a channel
 /// for good (rule 42).
-pub const SEARCH_STEPS_MAX: usize = 768;
+pub const SEARCH_STEPS_MAX: usize = 384;
 /// The longest delay of an item, a year.
 pub const ITEM_DELAY_MS_MAX: u64 = 365 * 24 * 3_600_000;
 /// The attempts of an item whose client names no number.

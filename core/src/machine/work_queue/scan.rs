@@ -4,9 +4,10 @@
 //! keeps the first free channels in the worker's order. Like a list, it sees each channel as it is in the
 //! slice that visits it.
 
-use super::search::{DRY_RUN_STEPS, FreeChannel};
+use super::search::FreeChannel;
 use super::{Search, Take};
 use crate::ids::{ItemId, ZoneId};
+use crate::limits::SEARCH_STEPS_MAX;
 use crate::machine::answer::Refusal;
 use crate::machine::command::{Command, Operation};
 use crate::machine::key::Key;
@@ -97,7 +98,7 @@ impl Machine {
         let Some(begun) = scan else {
             let outcome = self.dry_run(command);
             if outcome == DryRun::Fail(Refusal::Outdated) {
-                budget.count(DRY_RUN_STEPS * CHANNEL_PASSES);
+                budget.count(SEARCH_STEPS_MAX * CHANNEL_PASSES);
                 *scan = ChannelScan::new(self, workers);
             }
             return if scan.is_some() {

@@ -40,8 +40,6 @@ const REJECTIONS_REMEMBERED: usize = 16;
 /// The kinds of all waiting workers are remembered whenever their queue has a multiple of so many ready
 /// channels.
 const READY_REMEMBERED: usize = 64;
-/// The steps after which a dry run scans the queue instead (`scan.rs`).
-pub(super) const DRY_RUN_STEPS: usize = SEARCH_STEPS_MAX / 2;
 /// Stands for the limit at which channels wait to which too many limits apply. No limit has this name.
 const TOO_MANY_LIMITS: &str = "-";
 
@@ -92,9 +90,10 @@ impl Search {
         Self::with_steps(usize::MAX)
     }
 
-    /// A search that is short enough for one slice of a query.
+    /// A search that is short enough for one slice of a query. If it does not finish, the dry run scans
+    /// the queue instead (`scan.rs`).
     pub(in crate::machine) fn of_dry_run() -> Self {
-        Self::with_steps(DRY_RUN_STEPS)
+        Self::with_steps(SEARCH_STEPS_MAX)
     }
 
     /// A search that only chooses among the channels that a scan has found.
