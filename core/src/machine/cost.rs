@@ -11,6 +11,8 @@ use bytes::Bytes;
 const KEYS_A_UNIT: usize = 4;
 const BYTES_A_UNIT: usize = 256;
 const QUEUES_A_UNIT: usize = 32;
+/// The bytes of a channel, once for each term of the selectors that it is matched with.
+const MATCHED_BYTES_A_UNIT: usize = 16 << 10;
 
 impl Machine {
     /// The lane in which a command waits for the log, and its cost in the present state. What the
@@ -41,7 +43,10 @@ impl Machine {
             Operation::Acquire(acquire) => {
                 acquire.parts.count() + acquire.parts.indirect().map_or(0, |_| counters)
             }
-            Operation::Push { .. } => counters,
+            Operation::Push { channel, .. } => {
+                let matched = self.workers.terms_for(zone, channel) * channel.as_bytes().len();
+                return counters / KEYS_A_UNIT + matched / MATCHED_BYTES_A_UNIT;
+            }
             Operation::Release { fence, .. }
             | Operation::Complete { fence, .. }
             | Operation::FailAttempt { fence, .. }

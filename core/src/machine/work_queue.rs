@@ -146,9 +146,6 @@ impl Machine {
         push: Push<'_>,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        if self.searches.have_matched_enough(zone) {
-            return Err(Refusal::Outdated);
-        }
         let (new, last) = self.plan_push((origin, zone), push)?;
         let (at, replaced) = match last {
             Some(at) if self.items.at(at).state != ItemState::Taken => {

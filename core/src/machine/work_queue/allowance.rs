@@ -17,10 +17,6 @@ const SMALLEST_SHARE: usize = 64;
 /// The step by which a worker's wait is extended while its search is unfinished.
 const WAIT_EXTENSION: Duration = Duration::from_millis(10);
 
-/// The terms of selectors times the bytes of channels that the pushes of one entry may match. That takes
-/// a few milliseconds.
-const MATCHED_BYTES_MAX: usize = 4 << 20;
-
 /// The work that zones have done. Each may do half of what the others have left.
 #[derive(Debug, Default)]
 pub(super) struct Shares {
@@ -51,8 +47,6 @@ pub(in crate::machine) struct Searches {
     pub(super) steps: Shares,
     /// Searches for earlier workers. Once they have begun for a claim, all of them are made.
     pub(super) checks: Shares,
-    /// Bytes of channels that were matched with the selectors of waiting workers, once for each term.
-    pub(super) matched: Shares,
     /// The zones in which a claim had to yield to a deferred worker. Those checks are not counted, and are
     /// not made again: otherwise later claims could use up the checks that the worker needs itself.
     pub(super) yielding: BTreeSet<ZoneId>,
@@ -71,11 +65,6 @@ pub(in crate::machine) struct Searches {
 }
 
 impl Searches {
-    /// Whether a further push of the zone has to wait for the next entry.
-    pub(super) fn have_matched_enough(&self, zone: ZoneId) -> bool {
-        self.matched.left(zone, MATCHED_BYTES_MAX) == 0
-    }
-
     /// Whether a claim for limits that came before `turn` depends on an unfinished search.
     pub(super) fn have_claim_before(&self, zone: ZoneId, turn: QueueKey) -> bool {
         self.first_claims.get(&zone).is_some_and(|it| *it < turn)

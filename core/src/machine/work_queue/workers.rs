@@ -4,6 +4,7 @@
 //! stops the whole queue. So a permit concerns workers only if channels wait at its counter.
 
 use super::{Item, ItemState, Take};
+use crate::hash::hash64;
 use crate::ids::ZoneId;
 use crate::machine::Machine;
 use crate::machine::answer::Event;
@@ -18,52 +19,83 @@ use crate::pairs::RawPair;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-/// The locks for which workers wait, by zone and key. Those of one queue are neighbours.
+/// The locks for which workers wait.
 #[derive(Debug, Default, Eq, PartialEq)]
-pub(in crate::machine) struct Workers(BTreeMap<ZoneId, BTreeMap<Key, Take>>);
+pub(in crate::machine) struct Workers {
+    /// By zone and key. Those of one queue are neighbours.
+    locks: BTreeMap<ZoneId, BTreeMap<Key, Take>>,
+    /// The terms of their selectors, by [`queue_of`].
+    terms: BTreeMap<(ZoneId, u64), usize>,
+}
+
+/// The zone and the hash of the queue of a channel, or of a lock for workers.
+fn queue_of(zone: ZoneId, key: &Key) -> (ZoneId, u64) {
+    (zone, hash64(key.queue().as_bytes()))
+}
 
 impl Workers {
     pub(in crate::machine) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.locks.is_empty()
     }
 
     /// The number of different requests with which the workers of a zone wait.
     pub(in crate::machine) fn count_in(&self, zone: ZoneId) -> usize {
-        self.0.get(&zone).map_or(0, BTreeMap::len)
+        self.locks.get(&zone).map_or(0, BTreeMap::len)
+    }
+
+    /// The number of terms with which a channel is matched when it becomes ready.
+    pub(in crate::machine) fn terms_for(&self, zone: ZoneId, channel: &Key) -> usize {
+        self.terms
+            .get(&queue_of(zone, channel))
+            .copied()
+            .unwrap_or(0)
     }
 
     /// Whether workers wait for this lock.
     pub(super) fn has(&self, zone: ZoneId, key: &Key) -> bool {
-        self.0.get(&zone).is_some_and(|all| all.contains_key(key))
+        self.locks
+            .get(&zone)
+            .is_some_and(|all| all.contains_key(key))
     }
 
     /// Notes that a lock has a record, if it is one for workers.
     pub(in crate::machine) fn insert(&mut self, zone: ZoneId, key: &[u8]) {
         if KeyKind::of(key) == KeyKind::Workers {
             let key = Key::copied(key);
-            if let Some(take) = Take::of(&key) {
-                self.0.entry(zone).or_default().insert(key, take);
+            if let Some(take) = Take::of(&key).filter(|_| !self.has(zone, &key)) {
+                if let Some(terms) = take.selector.as_ref().map(Selector::terms) {
+                    *self.terms.entry(queue_of(zone, &key)).or_default() += terms;
+                }
+                self.locks.entry(zone).or_default().insert(key, take);
             }
         }
     }
 
     /// Notes that a lock for workers has no record any more.
     fn remove(&mut self, zone: ZoneId, key: &Key) {
-        if let Some(all) = self.0.get_mut(&zone) {
-            all.remove(key);
-            if all.is_empty() {
-                self.0.remove(&zone);
+        let Some(all) = self.locks.get_mut(&zone) else {
+            return;
+        };
+        let selector = all.remove(key).and_then(|take| take.selector);
+        if all.is_empty() {
+            self.locks.remove(&zone);
+        }
+        let queue = queue_of(zone, key);
+        if let Some((selector, terms)) = selector.zip(self.terms.get_mut(&queue)) {
+            *terms -= selector.terms();
+            if *terms == 0 {
+                self.terms.remove(&queue);
             }
         }
     }
 
     fn in_zone(&self, zone: ZoneId) -> impl Iterator<Item = (&Key, &Take)> {
-        self.0.get(&zone).into_iter().flatten()
+        self.locks.get(&zone).into_iter().flatten()
     }
 
     pub(super) fn of_queue(&self, zone: ZoneId, name: &str) -> impl Iterator<Item = (&Key, &Take)> {
         let first = Key::of_raw([RawPair::text(QUEUE_NAME, name.as_bytes())].into_iter());
-        let all = self.0.get(&zone).zip(first).into_iter();
+        let all = self.locks.get(&zone).zip(first).into_iter();
         let all = all.flat_map(|(all, first)| all.range(first..));
         all.take_while(move |(key, _)| key.queue() == name)
     }
@@ -114,10 +146,6 @@ impl Machine {
         let full = self.full_counter_of(zone, channel);
         let full = full.filter(|_| !self.items.has_reopening(zone));
         if self.remembers_searches() {
-            let workers = self.workers.of_queue(zone, queue);
-            let selectors = workers.filter_map(|(_, take)| take.selector.as_ref());
-            let terms: usize = selectors.map(Selector::terms).sum();
-            self.searches.matched.spend(zone, terms * channel.len());
             // Otherwise pushes could outrun the searches.
             self.add_waiting_kinds(zone, queue);
             self.judge(next);
@@ -149,7 +177,7 @@ impl Machine {
 
     /// Lets all waiting workers search again, so that their blocked channels join groups.
     pub(in crate::machine) fn defer_all_workers(&mut self) {
-        let zones = self.workers.0.iter();
+        let zones = self.workers.locks.iter();
         let locks = zones.flat_map(|(zone, all)| self.in_turn(*zone, all.iter()));
         let queues: Vec<_> = locks.filter_map(|at| self.locks.at(at).queue).collect();
         for queue in queues {

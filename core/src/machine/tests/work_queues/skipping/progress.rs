@@ -1,6 +1,7 @@
 //! Waiting workers are woken, and searches end, whatever happens to the groups of channels.
 
 use super::*;
+use crate::limits::ENTRY_COST_MAX;
 use crate::machine::level::Notice;
 
 #[test]
@@ -118,13 +119,23 @@ fn an_override_for_another_tenant_leaves_a_backlog_in_its_group() {
 }
 
 #[test]
-fn pushes_that_long_selectors_make_costly_are_left_to_later_entries() {
+fn pushes_that_long_selectors_make_costly_fill_an_entry_soon_and_none_is_put_off() {
     let mut world = World::new();
     world.audits = false;
+    let cost = |world: &mut World| {
+        let push = push_to(r#"host="down", n=0u32"#, 0);
+        let command = world.encode(Validity::ALWAYS, Client::None, push);
+        world.machine.lane_and_cost(&command).1
+    };
     for n in 0..100 {
         let terms: Vec<_> = (0..64).map(|k| format!("x={}u32", 64 * n + k)).collect();
         world.run(&wait(&terms.join(" or ")));
     }
+    assert!(ENTRY_COST_MAX / cost(&mut world) < 30);
+    // One that is proposed again would come after later pushes to its channel.
     world.push_unwanted(0..100);
-    assert!((1..20).contains(&world.items().len()));
+    assert_eq!(world.items().len(), 100);
+    world.pass(3_600_000);
+    world.finish_work();
+    assert_eq!((cost(&mut world), world.machine.audit()), (1, Ok(())));
 }
