@@ -12,6 +12,9 @@ use tenure_core::machine::command::Command;
 use tenure_core::machine::snapshot::{Restore, Slice};
 use tenure_core::query::DryRun;
 
+/// A take whose search is unfinished is proposed again, as a server does. No search needs more entries.
+const PROPOSALS_MAX: usize = 1_000;
+
 impl History {
     /// A client asks for a dry run, under a name that no request has.
     pub fn on_asked_first(&mut self, command: &Command) {
@@ -56,13 +59,18 @@ impl History {
             restore.chunk(chunk).ok()?;
         }
         let mut copy = restore.finish().ok()?;
-        let entry = Entry::new(EntryKind::Batch, self.stamp, &[codec::encode(command)]);
-        let mut events = Vec::new();
-        copy.apply(id.slot.next(), &entry, &mut events);
-        events.into_iter().find_map(|event| match event {
-            Event::Answered { answer, .. } => Some(answer),
-            _ => None,
-        })
+        let mut command = command.clone();
+        let mut answers = (0..PROPOSALS_MAX).map(|_| {
+            let entry = Entry::new(EntryKind::Batch, self.stamp, &[codec::encode(&command)]);
+            command.command_id.seq += 1;
+            let mut events = Vec::new();
+            copy.apply(copy.applied().next(), &entry, &mut events);
+            events.into_iter().find_map(|event| match event {
+                Event::Answered { answer, .. } => Some(answer),
+                _ => None,
+            })
+        });
+        answers.find(|it| *it != Some(Answer::Refused(Refusal::Outdated)))?
     }
 }
 
