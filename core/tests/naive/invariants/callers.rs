@@ -91,6 +91,12 @@ impl Ledger {
         let Some(waiting) = all.find(|one| (one.zone, one.id) == (zone, id)) else {
             return;
         };
+        // Its offer has ended without a client, before this command gives it one.
+        let is_withdrawn = waiting.offered && view.is_some_and(|view| !view.offered);
+        let is_over = waiting.ends <= self.now && !waiting.callers.are_there(&self.boots);
+        if is_withdrawn && is_over && waiting.is_asked_in_session() {
+            waiting.stand_again(step, self.now);
+        }
         match command.operation {
             Operation::CallerLeft { last, returns, .. } => {
                 let last = CommandId {
