@@ -22,6 +22,8 @@ pub(super) struct Line {
     is_left: bool,
     /// When the last byte arrives, in each direction. Later bytes arrive after it.
     last: [u64; 2],
+    /// Whether bytes were lost, in each direction. As with TCP, no later ones arrive then.
+    has_gap: [bool; 2],
 }
 
 impl World {
@@ -42,6 +44,7 @@ impl World {
             held: 0,
             is_left: false,
             last: [0; 2],
+            has_gap: [false; 2],
         };
         self.lines.insert(conn, line);
         let mut hello = BytesMut::new();
@@ -63,7 +66,8 @@ impl World {
         };
         let (held, mute) = [(line.held, 0), (0, line.mute)][direction];
         let dead = line.dead.max(mute).max(self.cut[conn.0]);
-        if dead > self.now || bytes.is_empty() {
+        line.has_gap[direction] |= dead > self.now && !bytes.is_empty();
+        if line.has_gap[direction] || bytes.is_empty() {
             return;
         }
         let last = &mut line.last[direction];
@@ -88,9 +92,7 @@ impl World {
         let (mut input, mut asked, mut out) =
             (BytesMut::from(&bytes[..]), Vec::new(), BytesMut::new());
         let read = connection.read(&server.config, &mut input, &mut asked, &mut out);
-        if read.is_err() {
-            return self.breaks(conn); // a part of the stream was lost before
-        }
+        assert!(read.is_ok(), "a server can read what a client sends");
         self.carry(conn, 1, out.freeze());
         for one in asked {
             self.seen.late_requests += u64::from(is_left);
