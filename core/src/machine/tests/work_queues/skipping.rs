@@ -9,6 +9,7 @@ use core::task::Poll;
 
 mod budgets;
 mod late;
+mod mixed;
 mod progress;
 mod reviews;
 
