@@ -164,7 +164,7 @@ impl Machine {
             match finding {
                 Finding::Closed(group, room) => self.items.set_room(group, room),
                 Finding::Surplus(group) => self.shrink(group),
-                Finding::Rejected(item) if is_known => self.judge(item),
+                Finding::Rejected(item) if is_known => self.complete_verdicts(item),
                 Finding::Rejected(_) => {}
                 Finding::Blocked(item, lock) => self.park(item, &lock),
             }
@@ -210,11 +210,13 @@ impl Machine {
     }
 
     /// Completes the verdicts on the channel of a next item.
-    pub(super) fn judge(&mut self, at: Ref<Item>) {
+    pub(super) fn complete_verdicts(&mut self, at: Ref<Item>) {
         let item = self.items.at(at);
         let (zone, channel, known) = (item.zone, &item.channel, &item.marks.verdicts);
         let accepts = |take: &Take| self.accepts(zone, take, channel.as_bytes());
-        let verdicts = self.items.judged((zone, channel), known, accepts);
+        let verdicts = self
+            .items
+            .completed_verdicts((zone, channel), known, accepts);
         if verdicts != *known {
             self.items.mark(at, |marks| marks.verdicts = verdicts);
         }

@@ -148,7 +148,7 @@ impl Machine {
         if self.remembers_searches() {
             // Otherwise pushes could outrun the searches.
             self.add_waiting_kinds(zone, queue);
-            self.judge(next);
+            self.complete_verdicts(next);
             full.iter().for_each(|counter| self.park(next, counter));
         }
         if full.is_some() {

@@ -136,7 +136,7 @@ impl Items {
     }
 
     /// The verdicts on a channel, completed by those that are missing.
-    pub(crate) fn judged(
+    pub(crate) fn completed_verdicts(
         &self,
         (zone, channel): (ZoneId, &Key),
         known: &Verdicts,
