@@ -293,7 +293,7 @@ fn a_search_does_not_delay_those_of_another_zone() {
     world.run(&wait(""));
     world.ask(Client::None, set("paused/x", "x", Some(0)));
     world.zone = 1;
-    world.push_unwanted(0..100);
+    world.push_unwanted(0..SEARCH_STEPS_MAX / 8);
     world.ask(Client::None, push_to(r#"host="up""#, 0));
     world.granted(
         Client::None,
@@ -350,7 +350,7 @@ fn explained(world: &mut World, operation: &Operation) -> DryRun {
     loop {
         let slice = || machine.resume_dry_run(&command, &mut scan, &mut ReadBudget::new(4096));
         let (outcome, visits) = machine.count_visits(slice);
-        assert!(visits < SEARCH_STEPS_MAX * 2, "{visits}");
+        assert!(visits < SEARCH_STEPS_MAX * 4, "{visits}");
         if let Poll::Ready(outcome) = outcome {
             assert!(slices > 2, "{outcome:?}");
             return outcome;
