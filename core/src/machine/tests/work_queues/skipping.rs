@@ -188,7 +188,12 @@ fn assert_at_most_twice(few: &[u64], many: &[u64]) {
 
 #[test]
 fn takes_and_releases_cost_the_same_beside_a_hundred_times_the_skipped_channels() {
-    assert_at_most_twice(&costs(1000, 1), &costs(99_999, 1));
+    let few = if cfg!(feature = "long-tests") {
+        1000
+    } else {
+        100
+    };
+    assert_at_most_twice(&costs(few, 1), &costs(100 * few - 1, 1));
 }
 
 #[test]
