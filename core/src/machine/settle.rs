@@ -144,8 +144,9 @@ impl Machine {
             self.budget.spend_overdue(keys);
             has_room
         } else {
+            // A turn that has used its share must not take from the shares of others.
             let has_room = !self.budget.is_used_up();
-            self.budget.spend(keys);
+            self.budget.spend(if has_room { keys } else { 0 });
             has_room
         }
     }

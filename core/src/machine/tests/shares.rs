@@ -118,6 +118,21 @@ fn zones_take_turns_if_they_are_more_than_the_budget() {
 }
 
 #[test]
+fn a_deferred_claim_takes_nothing_from_the_share_of_another_zone() {
+    let mut world = World::with_limits(Limits {
+        expiry_batch: 2,
+        ..Limits::default()
+    });
+    lease_with_waiter(&mut world, 0);
+    lease_with_waiter(&mut world, 1);
+    let events = world.pass(10_001);
+    assert!(
+        matches!(events[..], [Event::Lost { .. }, Event::Lost { .. }]),
+        "{events:?}"
+    );
+}
+
+#[test]
 fn a_backlog_does_not_defer_what_a_command_of_another_zone_causes() {
     let mut world = World::new();
     let held = world.granted(Client::None, lease("a")).fence;
