@@ -53,6 +53,11 @@ impl Watches {
         self.watchers.get(tag).is_some()
     }
 
+    /// Whether a watcher has not had its first search.
+    pub(super) fn is_new(&self, tag: Tag) -> bool {
+        self.watchers.get(tag).is_some_and(|it| !it.has_waited())
+    }
+
     pub(super) fn visits(&self) -> u64 {
         self.watchers.visits()
     }

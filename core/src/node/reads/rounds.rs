@@ -40,8 +40,9 @@ impl Node {
     }
 
     /// Whether this server is answering a request from its own state, for which it needs no leader.
+    /// That includes a watcher before its first search.
     pub fn is_answering(&self, tag: Tag) -> bool {
-        self.reads.backlog.contains(tag)
+        self.reads.backlog.contains(tag) || self.watches.is_new(tag)
     }
 
     /// A connection has stopped or begun to take answers.
