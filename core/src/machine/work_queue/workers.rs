@@ -240,13 +240,11 @@ impl Machine {
         queue.is_some_and(|it| it.ready() > 0)
     }
 
-    /// Whether a counter may have kept workers from a channel. One that stops a whole queue needs no group,
-    /// and an early worker may have emptied the group that a waiting claim closed for later ones.
+    /// Whether a counter may have kept workers from a channel. One that stops a whole queue needs no group.
     fn may_block_workers(&self, counter: &Lock) -> bool {
         !self.remembers_searches()
             || self.items.has_group_at(counter.zone, &counter.key)
             || !text_in(&counter.key, QUEUE_NAME).is_empty()
-            || counter.queue.is_some()
     }
 
     /// Whether the limit of a counter exists and has room. The counter may know an outdated maximum.
