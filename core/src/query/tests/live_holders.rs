@@ -1,7 +1,9 @@
 //! Views of a lock with many expired claims that are not removed yet.
 
 use super::*;
-use crate::machine::Limits;
+use crate::ids::{Ballot, Epoch, Fence};
+use crate::machine::level::Level;
+use crate::machine::{Limits, codec};
 use core::task::Poll;
 
 const EXPIRED: u64 = 2_000;
@@ -18,6 +20,10 @@ fn after_mass_expiry() -> Machine {
         expiry_batch: 1,
         ..Limits::default()
     });
+    let leader = Ballot::opening(Epoch::new(1)).above(NodeId::new(1));
+    let note = codec::encode_start(Fence::default(), Level::LATEST);
+    let start = Entry::leader_start(leader, ClusterTime::ZERO, &note);
+    machine.apply(machine.applied().next(), &start, &mut Vec::new());
     let ttl_of = |seq| {
         if seq % (EXPIRED + 1) == 1 {
             60_000
@@ -43,6 +49,7 @@ fn after_mass_expiry() -> Machine {
     }
     apply(&mut machine, 10_000, &[]);
     assert!(machine.tickets_len() as u64 >= EXPIRED - 1);
+    assert_eq!(machine.audit(), Ok(()));
     machine
 }
 
