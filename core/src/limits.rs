@@ -70,8 +70,9 @@ pub const WAITING_MAX: usize = 128 << 10;
 pub const READS_MAX: usize = 16 << 10;
 /// Work of one round for each lane of reads (`machine/read_budget.rs`), about half a millisecond.
 pub const READ_WORK_MAX: usize = 16 << 10;
-/// The time from a round that leaves reads over to the next one. Such a round usually takes longer.
-pub const READ_PAUSE: Duration = Duration::from_micros(100);
+/// How long a lane of reads rests when its budget leaves queries over. Without the rest, each round of
+/// a command would include a slice, and the busy thread would lose its core to others more often.
+pub const READ_PAUSE: Duration = Duration::from_millis(1);
 /// Requests for a backup that wait for a snapshot at one server.
 pub const BACKUPS_MAX: usize = 8;
 
@@ -258,9 +259,14 @@ pub const SESSIONS_MAX: usize = 1 << 20;
 /// Keys that one entry may take from expired holders or give to waiters. From level 3 on, its commands
 /// may cause as many again. The next entries do the rest (rule 42).
 pub const EXPIRY_BATCH_MAX: usize = 256;
-/// From level 3 on, an entry ends or serves only so many keys before its commands, and one more for
-/// each command. So a backlog delays a few commands little, and still keeps up with many.
-pub const EXPIRY_BATCH_MIN: usize = 96;
+/// From level 3 on, the keys that an entry ends or serves before so many commands. So a backlog delays
+/// a few commands little, and still keeps up with many.
+pub const fn keys_before(commands: usize) -> usize {
+    if commands == 0 { 96 } else { 32 + commands }
+}
+/// From level 3 on, the time from an entry that leaves work over to the next one, unless a command comes.
+/// Without it, all servers would be busy until the backlog ends, and each command would wait for an entry.
+pub const BACKLOG_PAUSE: Duration = Duration::from_millis(2);
 /// Keys of expired holders and waiting claims that one entry removes in addition, because they
 /// block its commands; from level 3 on, [`EXPIRY_BATCH_MAX`]. Commands that are blocked by more are
 /// proposed again (rule 42).

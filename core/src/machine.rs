@@ -499,8 +499,8 @@ impl Machine {
         self.roll(entry, events.get(earlier_events..).unwrap_or_default());
     }
 
-    /// When the next entry is due at the latest, in agreed time. It is due at once if work is left
-    /// over.
+    /// When the next entry is due at the latest, in agreed time. If work is left over, that is the
+    /// time of the last entry.
     pub fn next_deadline(&self) -> Option<ClusterTime> {
         if !self.work.is_empty() || self.recheck.is_some() {
             return Some(self.stamp);

@@ -23,7 +23,7 @@ pub(super) enum Due {
 
 impl Machine {
     /// Ends what is due in one zone or in all, as far as the budget allows. The rest stays first in its
-    /// heap and counts as ended for every command. The next entry is due at once for it.
+    /// heap and counts as ended for every command. The next entries continue with it.
     pub(super) fn expire(&mut self, zone: Option<ZoneId>, events: &mut Vec<Event>) {
         while !self.budget.is_used_up()
             && let Some(due) = self.first_due(zone)

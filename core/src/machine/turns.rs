@@ -4,7 +4,7 @@ use super::answer::Event;
 use super::level::Level;
 use super::{Machine, u64_of};
 use crate::ids::{Slot, ZoneId};
-use crate::limits::EXPIRY_BATCH_MIN;
+use crate::limits::keys_before;
 use alloc::vec::Vec;
 
 /// 2^32 divided by the golden ratio. Its multiples are spread evenly, however few of them are taken
@@ -39,7 +39,7 @@ impl Machine {
             self.expire(None, events);
         } else {
             self.continue_recheck();
-            self.budget.limit_keys(EXPIRY_BATCH_MIN + commands);
+            self.budget.limit_keys(keys_before(commands));
             self.take_turns(slot, events);
             // Otherwise the backlog of one zone would defer what the commands of all others cause.
             self.make_room();

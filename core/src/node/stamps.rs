@@ -1,6 +1,8 @@
 //! Entries that only carry the time, so that ttls and waits end in a cluster without requests.
 
 use super::Node;
+use crate::limits::BACKLOG_PAUSE;
+use crate::machine::level::Level;
 use crate::time::{ClusterTime, HostTime};
 use core::time::Duration;
 
@@ -23,8 +25,12 @@ impl Node {
     }
 
     fn stamp_due(&self) -> Option<ClusterTime> {
-        let deadline = self.machine.next_deadline()?;
-        Some(deadline.min(self.machine.stamp().plus(STAMP_INTERVAL)))
+        let (deadline, last) = (self.machine.next_deadline()?, self.machine.stamp());
+        // Below that level a backlog holds up all zones, so it must end as soon as possible.
+        if deadline == last && self.machine.level() >= Level::SENDER_TIME {
+            return Some(last.plus(BACKLOG_PAUSE));
+        }
+        Some(deadline.min(last.plus(STAMP_INTERVAL)))
     }
 
     /// When the leader must check for expired deadlines. Agreed time never runs faster than the

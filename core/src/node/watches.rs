@@ -11,7 +11,7 @@ use super::input::{Query, Watch, Watched};
 use super::output::{Failure, Reply};
 use crate::config::{Identity, Verb};
 use crate::ids::{Tag, TicketId, ZoneId};
-use crate::limits::{DISMISSALS_MAX, READ_PAUSE, WATCH_MS_MAX, WATCH_PAUSE};
+use crate::limits::{DISMISSALS_MAX, WATCH_MS_MAX, WATCH_PAUSE};
 use crate::machine::EventId;
 use crate::query::EventPage;
 use crate::time::HostTime;
@@ -23,6 +23,8 @@ mod watchers;
 
 /// The work of checking a watcher, apart from the records that this visits.
 const CHECK_WORK: usize = 64;
+/// The time from a round that leaves checks over to the next one. Such a round usually takes longer.
+const CHECK_PAUSE: Duration = Duration::from_micros(100);
 
 #[derive(Debug, Default)]
 pub(super) struct Watches {
@@ -154,7 +156,7 @@ impl Node {
 
     fn plan_due_watchers(&mut self) {
         if self.watches.watchers.has_due() {
-            let soon = self.now.plus(READ_PAUSE);
+            let soon = self.now.plus(CHECK_PAUSE);
             self.watches.resume_at.get_or_insert(soon);
         }
     }

@@ -247,7 +247,7 @@ impl History {
             self.on_event(slot, event, &commands, beliefs, errors, marks);
         }
         self.note_static(&commands, &events, marks);
-        let room = self.room_after(spent);
+        let room = self.room_after(spent, commands.len());
         self.locks.on_applied(self.stamp, room, errors);
         let entry = (&events[..], self.stamp);
         self.permits.on_applied(entry, &self.locks, errors, marks);

@@ -1,7 +1,7 @@
 //! Zones, expiry and left-over work share the budget of an entry (rule 42).
 
 use super::*;
-use crate::limits::{EXPIRY_BATCH_MAX, EXPIRY_BATCH_MIN};
+use crate::limits::{EXPIRY_BATCH_MAX, keys_before};
 use alloc::format;
 
 /// The locks of a backlog that takes 8 entries at least.
@@ -81,7 +81,7 @@ fn a_backlog_gets_all_that_others_leave() {
     lease_with_waiter(&mut world, 0);
     world.zone = 1;
     leases_end(&mut world);
-    assert_eq!(world.pass(10_001).len(), EXPIRY_BATCH_MIN);
+    assert_eq!(world.pass(10_001).len(), keys_before(0));
 }
 
 #[test]
@@ -89,7 +89,7 @@ fn expiry_keeps_up_with_the_commands_of_an_entry() {
     let mut world = World::new();
     leases_end(&mut world);
     world.pass(10_001);
-    for (commands, ended) in [(10, EXPIRY_BATCH_MIN + 10), (256, EXPIRY_BATCH_MAX)] {
+    for (commands, ended) in [(10, keys_before(10)), (256, EXPIRY_BATCH_MAX)] {
         let before = world.machine.grants_len();
         let claim = |nth| (Client::None, lease(&format!("new/{commands}/{nth}")));
         world.batch(&(0..commands).map(claim).collect::<Vec<_>>());

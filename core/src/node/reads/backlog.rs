@@ -77,6 +77,14 @@ struct LaneState {
     work: usize,
     /// That work when this round began.
     work_before: usize,
+    /// Whether its budget has left queries over. It gets the next one from [`Backlog::resume`].
+    is_resting: bool,
+}
+
+impl LaneState {
+    const fn has_spent(&self, budget: usize) -> bool {
+        self.work.wrapping_sub(self.work_before) >= budget
+    }
 }
 
 #[derive(Debug, Default)]
@@ -177,7 +185,7 @@ impl Backlog {
         budget: usize,
     ) -> Option<(Tag, Box<ReadyQuery>)> {
         let state = self.lane_mut(lane);
-        if state.work.wrapping_sub(state.work_before) >= budget {
+        if state.is_resting || state.has_spent(budget) {
             return None;
         }
         let tag = state.turns.advance()?;
@@ -202,8 +210,16 @@ impl Backlog {
         }
     }
 
-    pub(super) fn end_round(&mut self) {
+    /// Ends the rest of all lanes.
+    pub(super) fn resume(&mut self) {
         for lane in &mut self.lanes {
+            lane.is_resting = false;
+        }
+    }
+
+    pub(super) fn end_round(&mut self, budget: usize) {
+        for lane in &mut self.lanes {
+            lane.is_resting = (lane.is_resting || lane.has_spent(budget)) && lane.turns.has_ready();
             lane.work_before = lane.work;
         }
     }

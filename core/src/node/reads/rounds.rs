@@ -2,7 +2,8 @@
 //!
 //! A query that gets its turn may do a whole budget of work, and then build one page. So each of the
 //! three lanes does less than two budgets and one page in a round. A slice is charged at least the
-//! records that it visited, so a query that counts too little cannot take more than its share.
+//! records that it visited, so a query that counts too little cannot take more than its share. A lane
+//! that leaves queries over rests for [`READ_PAUSE`].
 
 use super::backlog::{Lane, ReadyQuery};
 use crate::config::Identity;
@@ -55,13 +56,14 @@ impl Node {
 
     /// Gives the next round its budget.
     pub(in crate::node) fn end_round(&mut self) {
-        self.reads.backlog.end_round();
+        self.reads.backlog.end_round(self.limits.queues.read_work);
         self.watches.end_round();
     }
 
     pub(super) fn tick_backlog(&mut self) {
         let now = self.now;
         if self.reads.resume_at.take_if(|at| *at <= now).is_some() {
+            self.reads.backlog.resume();
             self.serve_backlog();
         }
     }

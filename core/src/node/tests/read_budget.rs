@@ -505,3 +505,19 @@ fn a_flood_of_new_watchers_does_not_starve_a_watcher_of_many_locks() {
     });
     assert!(is_answered);
 }
+
+#[test]
+fn a_long_search_rests_between_slices_while_other_lanes_answer() {
+    let mut large = Large::new(ROWS).with_budget(TINY);
+    let (_, search) = large.request(2, Ask::Stale(sorted_list()));
+    large.round(vec![search]);
+    for _ in 0..3 {
+        let began = large.world.now;
+        let (tag, read) = large.request(3, inspect());
+        let (replies, [_, _, scanned]) = large.round(vec![read]);
+        assert_eq!((replies[0].0, scanned), (tag, 0));
+        let (_, [_, _, scanned]) = large.round(Vec::new());
+        assert!(scanned > 0);
+        assert_eq!(large.world.now.since(began), limits::READ_PAUSE);
+    }
+}

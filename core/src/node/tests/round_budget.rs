@@ -255,3 +255,25 @@ fn many_waiters_that_leave_are_reported_some_at_a_time() {
     world.run(MS);
     assert_eq!(world.nodes[&1].machine.tickets_len(), 0);
 }
+
+#[test]
+fn the_leader_pauses_between_the_entries_of_a_backlog() {
+    let mut world = started(1);
+    let lease = |nth| {
+        let parts = Parts::one(Key::from_path(&format!("{nth}")).unwrap(), Mode::Exclusive);
+        Ask::Acquire(Acquire::of(parts, Life::Lease { ttl_ms: 1000 }))
+    };
+    let (batch, entries) = (limits::keys_before(0), 2);
+    let all = entries * batch + 1;
+    ask_at_once(&mut world, (0..all).map(lease));
+    world.run(MS * 900);
+    while held(&world, 1) == all {
+        world.run(MS / 4);
+    }
+    for ended in 1..=entries {
+        world.run(limits::BACKLOG_PAUSE / 2);
+        assert_eq!(held(&world, 1), all - ended * batch);
+        world.run(limits::BACKLOG_PAUSE * 5 / 8);
+    }
+    assert_eq!(held(&world, 1), 0);
+}

@@ -7,7 +7,7 @@ use crate::load::ZONE;
 use crate::marks::{Mark, Marks};
 use std::time::Duration;
 use tenure_core::config::Reach;
-use tenure_core::limits::{EXPIRY_BATCH_MAX, EXPIRY_BATCH_MIN};
+use tenure_core::limits::{EXPIRY_BATCH_MAX, keys_before};
 use tenure_core::machine::answer::{Answer, Event, Refusal};
 use tenure_core::machine::command::{Command, Operation};
 use tenure_core::machine::key::KeyKind;
@@ -27,14 +27,14 @@ pub(super) fn is_work(command: &Command) -> bool {
 }
 
 impl History {
-    /// How many more keys an entry could have ended, if its events used so many. Counters and items
-    /// use room without an event, which matters only if entries have little.
-    pub(super) fn room_after(&self, spent: usize) -> usize {
+    /// How many more keys an entry with so many commands could have ended, if its events used `spent`.
+    /// Counters and items use room without an event, which matters only if entries have little.
+    pub(super) fn room_after(&self, spent: usize, commands: usize) -> usize {
         if self.has_work && self.limits.expiry_batch < EXPIRY_BATCH_MAX {
             return 0;
         }
         let batch = match self.machine.level() >= Level::SENDER_TIME {
-            true => self.limits.expiry_batch.min(EXPIRY_BATCH_MIN),
+            true => self.limits.expiry_batch.min(keys_before(commands.min(1))),
             false => self.limits.expiry_batch,
         };
         batch.saturating_sub(spent)
