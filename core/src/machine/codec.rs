@@ -19,12 +19,14 @@ use super::schema::schema;
 use crate::ids::ZoneId;
 use alloc::vec::Vec;
 use bytes::Bytes;
-use field::{LogField, Source, put_bytes};
+use field::{LogField, Source};
 
 mod claim;
+mod encoder;
 mod field;
 mod notice;
 
+pub use encoder::{Encoder, encode};
 pub(super) use notice::decode_start_note;
 pub use notice::{decode_notice, decode_start, encode_notice, encode_start};
 
@@ -114,7 +116,7 @@ macro_rules! formats {
             }
         }
 
-        fn decode_body(number: u16, from: &mut Source) -> Result<Operation, CodecError> {
+        fn decode_body(number: u16, from: &mut Source<'_>) -> Result<Operation, CodecError> {
             Ok(match number {
                 $($($($number => {
                     values!(take from $fields);
@@ -151,46 +153,6 @@ schema! { log [formats!] {{
     [CONFIGURE] Configure(Configure { expect, by, change }) = (expect by change);
 }}}
 
-/// Encodes `command`. It does not check the limits, which [`Command::check`] does.
-pub fn encode(command: &Command) -> Bytes {
-    let mut body = Vec::new();
-    let mut number = encode_body(&command.operation, &mut body);
-    if command.validity != Validity::ALWAYS {
-        let mut valid = Vec::with_capacity(body.len() + 32);
-        command.validity.until.put(&mut valid);
-        command.validity.follows.put(&mut valid);
-        let (renewal, fence) = (command.validity.renewal, command.validity.checked_fence);
-        let envelope = match (renewal, fence, command.validity.checked) {
-            (Some(renewal), _, checked) => {
-                renewal.put(&mut valid);
-                checked.put(&mut valid);
-                FOLLOWING
-            }
-            (None, Some(fence), checked) => {
-                checked.put(&mut valid);
-                fence.put(&mut valid);
-                CHECKED_UP_TO
-            }
-            (None, None, Some(checked)) => {
-                checked.put(&mut valid);
-                CHECKED
-            }
-            (None, None, None) => VALID,
-        };
-        number.put(&mut valid);
-        put_bytes(&body, &mut valid);
-        (number, body) = (envelope, valid);
-    }
-    let mut encoded = Vec::with_capacity(body.len() + command.principal.len() + 64);
-    command.zone.put(&mut encoded);
-    command.principal.put(&mut encoded);
-    command.client.put(&mut encoded);
-    command.command_id.put(&mut encoded);
-    number.put(&mut encoded);
-    put_bytes(&body, &mut encoded);
-    encoded.into()
-}
-
 /// A command whose body is not decoded.
 #[derive(Clone, Debug)]
 pub struct Header {
@@ -216,28 +178,31 @@ pub fn decode(command: &Bytes) -> Result<Command, CodecError> {
 
 /// Decodes only the header, which is enough to know the server that waits for an answer.
 pub fn decode_header(command: &Bytes) -> Result<Header, CodecError> {
-    let mut from = Source::new(command.clone(), CodecError::Header);
-    let mut header = Header {
-        zone: LogField::take(&mut from)?,
-        principal: LogField::take(&mut from)?,
-        client: LogField::take(&mut from)?,
-        command_id: LogField::take(&mut from)?,
-        validity: Validity::ALWAYS,
-        number: LogField::take(&mut from)?,
-        body: LogField::take(&mut from)?,
-    };
+    let from = &mut Source::new(command, CodecError::Header);
+    let (zone, principal) = (LogField::take(from)?, LogField::take(from)?);
+    let (client, command_id) = (LogField::take(from)?, LogField::take(from)?);
+    let (number, body) = (u16::take(from)?, from.nested()?);
     from.end()?;
-    if ENVELOPES.contains(&header.number)
-        && let Ok((validity, number, body)) = decode_valid(header.number, &header.body)
+    let (validity, number, body) = if ENVELOPES.contains(&number)
+        && let Ok((validity, number, body)) = decode_valid(number, body.clone())
         && !ENVELOPES.contains(&number)
     {
-        (header.validity, header.number, header.body) = (validity, number, body);
-    }
-    Ok(header)
+        (validity, number, body)
+    } else {
+        (Validity::ALWAYS, number, body.rest())
+    };
+    Ok(Header {
+        zone,
+        principal,
+        client,
+        command_id,
+        validity,
+        number,
+        body,
+    })
 }
 
-fn decode_valid(number: u16, body: &Bytes) -> Result<(Validity, u16, Bytes), CodecError> {
-    let mut from = Source::new(body.clone(), CodecError::Header);
+fn decode_valid(number: u16, mut from: Source<'_>) -> Result<(Validity, u16, Bytes), CodecError> {
     let validity = Validity {
         until: LogField::take(&mut from)?,
         follows: LogField::take(&mut from)?,
@@ -266,7 +231,7 @@ impl Header {
     /// Decodes the body and checks every limit.
     pub fn decode(self) -> Result<Command, CodecError> {
         let number = self.number;
-        let mut from = Source::new(self.body, CodecError::Body { number });
+        let mut from = Source::new(&self.body, CodecError::Body { number });
         let operation = decode_body(number, &mut from)?;
         from.end()?;
         let command = Command {

@@ -50,6 +50,7 @@ pub(super) struct PendingCommands {
     me: NodeId,
     boot: Boot,
     seq: u64,
+    encoder: codec::Encoder,
     commands: CountedMap<u64, ProposedCommand>,
     /// Commands that are not proposed again, because their callers left.
     left: CountedMap<u64, ProposedCommand>,
@@ -140,7 +141,7 @@ impl PendingCommands {
         self.occupancy.add_command(&caller);
         let waiting = ProposedCommand {
             caller,
-            command: codec::encode(command),
+            command: self.encoder.encode(command),
             until: command.validity.until,
             born,
             sent_at: now,

@@ -78,7 +78,7 @@ fn put_options(acquire: &Acquire, to: &mut Vec<u8>) {
     }
 }
 
-pub(super) fn take(number: u16, from: &mut Source) -> Result<Acquire, CodecError> {
+pub(super) fn take(number: u16, from: &mut Source<'_>) -> Result<Acquire, CodecError> {
     if !matches!(number, PLAIN | REENTRANT | DELAYED | URGENT | OPTIONS) {
         return Err(CodecError::Number { number });
     }

@@ -12,42 +12,52 @@ use crate::machine::key::Key;
 use crate::machine::limit::Group;
 use crate::machine::parts::{Part, Parts};
 use crate::machine::tags::Tags;
+use crate::machine::u64_of;
 use crate::time::ClusterTime;
 use alloc::string::String;
 use alloc::vec::Vec;
-use bytes::{Buf, Bytes};
-use serde::Serialize;
-use serde::de::{Deserialize, DeserializeOwned};
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 /// Bytes from which the values of a command are taken one after the other.
-pub(super) struct Source {
-    bytes: Bytes,
+#[derive(Clone)]
+pub(super) struct Source<'a> {
+    /// The buffer that byte strings share.
+    whole: &'a Bytes,
+    rest: &'a [u8],
     /// The error for bytes that are no such value.
     error: CodecError,
 }
 
-impl Source {
-    pub(super) const fn new(bytes: Bytes, error: CodecError) -> Self {
-        Self { bytes, error }
+impl<'a> Source<'a> {
+    pub(super) fn new(whole: &'a Bytes, error: CodecError) -> Self {
+        let rest = whole.as_ref();
+        Self { whole, rest, error }
     }
 
     /// Checks that nothing follows the last value.
-    pub(super) fn end(&self) -> Result<(), CodecError> {
-        match self.bytes.len() {
+    pub(super) const fn end(&self) -> Result<(), CodecError> {
+        match self.rest.len() {
             0 => Ok(()),
             extra => Err(CodecError::Trailing { extra }),
         }
     }
 
-    fn read<'a, T: Deserialize<'a>>(&'a self) -> Result<(T, usize), CodecError> {
-        let read = postcard::take_from_bytes(&self.bytes);
-        let (value, rest) = read.map_err(|_| self.error.clone())?;
-        Ok((value, self.bytes.len() - rest.len()))
+    /// Takes a byte string that consists of values itself.
+    pub(super) fn nested(&mut self) -> Result<Self, CodecError> {
+        let (whole, rest, error) = (self.whole, self.read()?, self.error.clone());
+        Ok(Self { whole, rest, error })
     }
 
-    fn owned<T: DeserializeOwned>(&mut self) -> Result<T, CodecError> {
-        let (value, len) = self.read()?;
-        self.bytes.advance(len);
+    /// The bytes that were not taken.
+    pub(super) fn rest(&self) -> Bytes {
+        self.whole.slice_ref(self.rest)
+    }
+
+    fn read<T: Deserialize<'a>>(&mut self) -> Result<T, CodecError> {
+        let read = postcard::take_from_bytes(self.rest);
+        let (value, rest) = read.map_err(|_| self.error.clone())?;
+        self.rest = rest;
         Ok(value)
     }
 }
@@ -57,7 +67,7 @@ pub(super) trait LogField: Sized {
     fn put(&self, to: &mut Vec<u8>);
 
     /// Takes the next value. Byte strings share the bytes of the command.
-    fn take(from: &mut Source) -> Result<Self, CodecError>;
+    fn take(from: &mut Source<'_>) -> Result<Self, CodecError>;
 }
 
 fn put<T: Serialize + ?Sized>(value: &T, to: &mut Vec<u8>) {
@@ -69,7 +79,7 @@ fn put<T: Serialize + ?Sized>(value: &T, to: &mut Vec<u8>) {
 
 /// Appends a length.
 pub(super) fn put_count(count: usize, to: &mut Vec<u8>) {
-    put(&count, to);
+    u64_of(count).put(to);
 }
 
 /// Appends a byte string.
@@ -85,24 +95,46 @@ macro_rules! plain {
                 put(self, to);
             }
 
-            fn take(from: &mut Source) -> Result<Self, CodecError> {
-                from.owned()
+            fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
+                from.read()
             }
         })*
     };
 }
 
-plain!(bool u8 u16 u32 u64 u128 String Mode Life Change);
+plain!(bool u8 String Mode Life Change);
+
+/// Most values are integers. Through serde, writing one takes five times the instructions.
+macro_rules! varints {
+    ($($type:ty)*) => {
+        $(impl LogField for $type {
+            fn put(&self, to: &mut Vec<u8>) {
+                let mut rest = *self;
+                while rest >= 0x80 {
+                    to.push(rest.to_le_bytes()[0] | 0x80);
+                    rest >>= 7;
+                }
+                to.push(rest.to_le_bytes()[0]);
+            }
+
+            fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
+                from.read()
+            }
+        })*
+    };
+}
+
+varints!(u16 u32 u64 u128);
 
 /// Identifiers are stored as their numbers. Their ranges are checked where they are used.
 macro_rules! ids {
     ($($type:ident)*) => {
         $(impl LogField for $type {
             fn put(&self, to: &mut Vec<u8>) {
-                put(&self.get(), to);
+                self.get().put(to);
             }
 
-            fn take(from: &mut Source) -> Result<Self, CodecError> {
+            fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
                 LogField::take(from).map(Self::new)
             }
         })*
@@ -119,7 +151,7 @@ macro_rules! structs {
                 $(self.$field.put(to);)*
             }
 
-            fn take(from: &mut Source) -> Result<Self, CodecError> {
+            fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
                 $(let $field = LogField::take(from)?;)*
                 Ok(Self { $($field),* })
             }
@@ -138,7 +170,7 @@ impl LogField for ClusterTime {
         self.as_nanos().put(to);
     }
 
-    fn take(from: &mut Source) -> Result<Self, CodecError> {
+    fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
         u64::take(from).map(Self::from_nanos)
     }
 }
@@ -148,11 +180,8 @@ impl LogField for Bytes {
         put_bytes(self, to);
     }
 
-    fn take(from: &mut Source) -> Result<Self, CodecError> {
-        let (bytes, len) = from.read::<&[u8]>()?;
-        let bytes = from.bytes.slice_ref(bytes);
-        from.bytes.advance(len);
-        Ok(bytes)
+    fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
+        Ok(from.whole.slice_ref(from.read()?))
     }
 }
 
@@ -161,7 +190,7 @@ impl LogField for Key {
         put_bytes(self.as_bytes(), to);
     }
 
-    fn take(from: &mut Source) -> Result<Self, CodecError> {
+    fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
         Ok(Self::parse(LogField::take(from)?)?)
     }
 }
@@ -171,7 +200,7 @@ impl LogField for Group {
         self.as_key().put(to);
     }
 
-    fn take(from: &mut Source) -> Result<Self, CodecError> {
+    fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
         Key::take(from).map(Self::from_key)
     }
 }
@@ -181,7 +210,7 @@ impl LogField for Tags {
         put_bytes(self.as_bytes(), to);
     }
 
-    fn take(from: &mut Source) -> Result<Self, CodecError> {
+    fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
         Ok(Self::parse(LogField::take(from)?)?)
     }
 }
@@ -194,7 +223,7 @@ impl<T: LogField> LogField for Option<T> {
         }
     }
 
-    fn take(from: &mut Source) -> Result<Self, CodecError> {
+    fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
         let is_some = bool::take(from)?;
         is_some.then(|| T::take(from)).transpose()
     }
@@ -206,9 +235,13 @@ impl LogField for Parts {
         self.iter().for_each(|part| part.put(to));
     }
 
-    fn take(from: &mut Source) -> Result<Self, CodecError> {
+    fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
+        let count = u64::take(from)?;
+        if count == 1 {
+            return Ok(Self::one(Key::take(from)?, Mode::take(from)?));
+        }
         // A part has several bytes, so the length of the command limits their number.
-        let parts = (0..u64::take(from)?).map(|_| Part::take(from));
+        let parts = (0..count).map(|_| Part::take(from));
         Ok(Self::new(parts.collect::<Result<_, _>>()?)?)
     }
 }
@@ -234,7 +267,7 @@ impl LogField for Client {
         }
     }
 
-    fn take(from: &mut Source) -> Result<Self, CodecError> {
+    fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
         Ok(match u8::take(from)? {
             0 => Self::None,
             1 => Self::Key(LogField::take(from)?),

@@ -1,4 +1,4 @@
-use super::field::put_count;
+use super::field::{put_bytes, put_count};
 use super::*;
 use crate::config::{Change, Policy};
 use crate::ids::{
@@ -498,6 +498,19 @@ fn every_limit_is_checked() {
     assert!(!opened(TTL_MS_MIN - 1, 0));
 }
 
+#[test]
+fn an_encoder_leaves_nothing_of_a_command_in_the_next_and_changes_no_earlier_one() {
+    let operations = all().into_iter().map(|(operation, _)| operation);
+    let commands = operations.cycle().zip(0..300).map(|(operation, nth)| {
+        let mut command = command(session_client(), operation);
+        command.validity.checked = (nth % 3 == 0).then(|| ChangeId::new(nth));
+        command
+    });
+    let mut encoder = Encoder::default();
+    let encoded: Vec<Bytes> = commands.clone().map(|it| encoder.encode(&it)).collect();
+    assert!(commands.map(|it| encode(&it)).eq(encoded));
+}
+
 proptest! {
     #![proptest_config(crate::cases::cases(2048))]
 
@@ -506,6 +519,19 @@ proptest! {
         let bytes = Bytes::from(bytes);
         if let Ok(command) = decode(&bytes) {
             prop_assert_eq!(decode(&encode(&command)), Ok(command));
+        }
+    }
+
+    #[test]
+    fn integers_are_written_as_postcard_writes_them(bits in any::<u128>(), shift in 0..128_u32) {
+        fn both<T: Copy + LogField + serde::Serialize>(value: T) -> (Vec<u8>, Vec<u8>) {
+            let mut own = Vec::new();
+            value.put(&mut own);
+            (own, postcard::to_extend(&value, Vec::new()).unwrap())
+        }
+        let value = bits >> shift;
+        for (own, expected) in [both(value as u16), both(value as u32), both(value as u64), both(value)] {
+            prop_assert_eq!(own, expected);
         }
     }
 
