@@ -164,7 +164,22 @@ impl Boot {
 impl SessionId {
     /// The text form: 32 hex digits.
     pub fn to_hex(self) -> String {
-        format!("{:032x}", self.0)
+        self.hex_digits().into_iter().map(char::from).collect()
+    }
+
+    /// The text form, in ASCII.
+    pub fn hex_digits(self) -> [u8; 32] {
+        let digit = |value: u8| value + if value < 10 { b'0' } else { b'a' - 10 };
+        let mut digits = [0; 32];
+        for (pair, byte) in digits
+            .as_chunks_mut()
+            .0
+            .iter_mut()
+            .zip(self.0.to_be_bytes())
+        {
+            *pair = [digit(byte >> 4), digit(byte & 15)];
+        }
+        digits
     }
 
     /// Parses the text form. Zero is not a valid session.

@@ -236,7 +236,8 @@ impl Machine {
         });
         self.budget.spend_visits(passed);
         let resolved = self.after_deferred_claims(own, queue_key, judged)?;
-        let mut options = self.options_of(command, acquire, from.session());
+        let holder = self.holder_to_keep(command, acquire, from.session());
+        let mut options = self.options_of(command, acquire, holder);
         Ok(match resolved {
             Resolved::Free { parts, turn } => {
                 turn.iter().for_each(|it| self.items.pass(zone, it));

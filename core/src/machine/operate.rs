@@ -15,8 +15,7 @@ use super::table::Ref;
 use super::work_queue::Push;
 use super::{Machine, Origin};
 use crate::ids::{Fence, TicketId, ZoneId};
-use alloc::borrow::Cow;
-use alloc::format;
+use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -184,14 +183,14 @@ impl Machine {
             return Ok(self.granted(grant, self.parts_held(grant)));
         }
         let queue_key = QueueKey::of_claim(self.stamp, acquire.priority, origin.ticket());
-        let name = self.holder_to_keep(command, acquire, session);
+        let holder = self.holder_to_keep(command, acquire, session);
         let claim = ClaimToDecide {
             zone,
             acquire,
             found: &found,
             queue_key,
             session,
-            name: self.name(&name, session),
+            name: self.name(&holder, session),
             user: &command.principal,
         };
         let mut visits = self.limits.deadlock_visits;
@@ -201,7 +200,7 @@ impl Machine {
         if let Judged::One(parts) = judged {
             return self.acquire(origin, command, &acquire.of_one(parts), from, events);
         }
-        let options = self.options_of(command, acquire, session);
+        let options = self.options_of(command, acquire, holder);
         let wanted = found.into_iter().zip(acquire.parts.iter());
         let wanted = wanted.map(|(at, part)| Wanted::new(self.lock_for(zone, at, part), part.mode));
         let wanted: Vec<Wanted> = wanted.collect();
@@ -222,11 +221,11 @@ impl Machine {
         &mut self,
         command: &Command,
         acquire: &Acquire,
-        session: Option<Ref<Session>>,
+        holder: Box<[u8]>,
     ) -> GrantOptions {
         GrantOptions {
             life: acquire.life,
-            holder: (*self.holder_to_keep(command, acquire, session)).into(),
+            holder,
             reentrant: acquire.reentrant,
             delay_ms: u16::try_from(acquire.delay_ms).unwrap_or(u16::MAX),
             priority: acquire.priority,
@@ -359,26 +358,26 @@ impl Machine {
     /// The holder's name to store. It is the name in the claim, the identifier of the session, the
     /// authenticated user, or the session's number, whichever comes first. It is empty if the grant
     /// lives with a session that has an identifier.
-    pub(super) fn holder_to_keep<'a>(
-        &'a self,
-        command: &'a Command,
-        acquire: &'a Acquire,
+    pub(super) fn holder_to_keep(
+        &self,
+        command: &Command,
+        acquire: &Acquire,
         session: Option<Ref<Session>>,
-    ) -> Cow<'a, [u8]> {
+    ) -> Box<[u8]> {
         if !acquire.holder.is_empty() {
-            return Cow::Borrowed(&acquire.holder);
+            return Box::from(&*acquire.holder);
         }
         let identifier = self.name(&[], session);
         if !identifier.is_empty() {
             let has_it = acquire.life == Life::Session;
-            return Cow::Borrowed(if has_it { &[] } else { identifier });
+            return Box::from(if has_it { &[] } else { identifier });
         }
         match session.filter(|_| command.principal.is_empty()) {
             Some(session) => {
-                let number = self.sessions.at(session).id.to_hex();
-                Cow::Owned(format!("session {number}").into())
+                let number = self.sessions.at(session).id.hex_digits();
+                [b"session ".as_slice(), &number].concat().into()
             }
-            None => Cow::Borrowed(&command.principal),
+            None => Box::from(&*command.principal),
         }
     }
 
