@@ -178,9 +178,7 @@ impl Key {
         if path.len() > NAME_BYTES_MAX {
             return Err(KeyError::NameTooLong { len: path.len() });
         }
-        let mut out = Vec::with_capacity(path.len() + PATH_NAME.len() + 3);
-        canonical::put_pair(&mut out, PATH_NAME, &Value::String(path.into()))?;
-        Ok(Self(out.into()))
+        Ok(Self(canonical::of_path(path)?.into()))
     }
 
     /// The key with these pairs, which may be in any order.

@@ -141,8 +141,9 @@ fn put_int<B: BufMut>(out: &mut B, number: u16, value: u64) {
     assert!(number >> 12 < 4, "the command has an integer");
     let fits = width == 8 || value >> (8 * width) == 0;
     assert!(fits, "the integer fits the command");
-    out.put_u16(number);
-    out.put_uint(value, width);
+    // One call of `put_slice` costs more than building its bytes.
+    let command = u128::from(number) << 112 | u128::from(value) << (112 - 8 * width);
+    out.put_slice(command.to_be_bytes().split_at(2 + width).0);
 }
 
 /// Writes a command with the integer 1 if `flag` is set, and nothing otherwise.

@@ -48,6 +48,15 @@ pub(super) fn put_pair(out: &mut Vec<u8>, name: &str, value: &Value) -> Result<(
     Ok(())
 }
 
+/// The one pair of a path.
+pub(super) fn of_path(path: &str) -> Result<Vec<u8>, KeyError> {
+    let mut out = Vec::with_capacity(PATH_NAME.len() + path.len() + 3);
+    out.extend_from_slice(PATH_NAME.as_bytes());
+    out.push(0);
+    put_bytes(&mut out, STRING, path.as_bytes())?;
+    Ok(out)
+}
+
 fn put(out: &mut Vec<u8>, tag: u8, value: &[u8]) {
     out.push(tag);
     out.extend_from_slice(value);
@@ -65,9 +74,9 @@ fn put_bytes(out: &mut Vec<u8>, tag: u8, value: &[u8]) -> Result<(), KeyError> {
 
 /// Writes `bytes` with each zero as `00 ff`.
 pub(super) fn put_escaped(out: &mut Vec<u8>, bytes: &[u8]) {
-    for byte in bytes {
-        out.push(*byte);
-        if *byte == 0 {
+    for piece in bytes.split_inclusive(|byte| *byte == 0) {
+        out.extend_from_slice(piece);
+        if piece.ends_with(&[0]) {
             out.push(0xff);
         }
     }

@@ -110,7 +110,7 @@ pub(super) fn event_query(registers: &Registers) -> Result<EventQuery, RegisterE
 
 /// Reads which locks a question is about: a single one, or several by prefix and selector.
 fn scope(registers: &Registers) -> Result<Scope, RegisterError> {
-    let prefix = registers.text(n::KEY_PREFIX);
+    let prefix = registers.text(n::KEY_PREFIX).cloned();
     let selector = Option::<Selector>::get(registers, n::SELECTOR)?;
     let names = [n::LOCK_NAME, n::KEY_VALUES];
     if !names.iter().any(|name| registers.text(*name).is_some()) {

@@ -235,12 +235,12 @@ impl Field for Bytes {
     }
 
     fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
-        Ok(from.text(register))
+        Ok(from.text(register).cloned())
     }
 
     /// A text that is not set is empty.
     fn get(from: &Registers, register: u16) -> Result<Self, RegisterError> {
-        Ok(from.text(register).unwrap_or_default())
+        Ok(from.text(register).cloned().unwrap_or_default())
     }
 }
 
@@ -252,7 +252,7 @@ impl Field for String {
 
     fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         let text = from.text(register);
-        Ok(text.map(|text| Self::from_utf8_lossy(&text).into_owned()))
+        Ok(text.map(|text| Self::from_utf8_lossy(text).into_owned()))
     }
 }
 
@@ -287,7 +287,7 @@ fn parsed<T, E>(
     let Some(text) = from.text(register) else {
         return Ok(None);
     };
-    let text = core::str::from_utf8(&text).map_err(|_| bad_value(register, "it is not text"))?;
+    let text = core::str::from_utf8(text).map_err(|_| bad_value(register, "it is not text"))?;
     let value = parse(text).map_err(|_| bad_value(register, "it cannot be read"))?;
     Ok(Some(value))
 }
@@ -299,7 +299,7 @@ impl Field for Tags {
     }
 
     fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
-        let tags = from.text(register).map(Self::parse).transpose();
+        let tags = from.text(register).cloned().map(Self::parse).transpose();
         let what = "the canonical bytes of pairs were expected, or none";
         tags.map_err(|_| bad_value(register, what))
     }
@@ -326,7 +326,7 @@ impl Field for Key {
         if !matches!(register, n::KEY_AFTER | n::LIMIT_PAIRS) {
             return from.key().map(Some);
         }
-        let key = from.text(register).map(Self::parse).transpose();
+        let key = from.text(register).cloned().map(Self::parse).transpose();
         let what = "the canonical bytes of a key were expected";
         key.map_err(|_| bad_value(register, what))
     }
@@ -559,7 +559,7 @@ impl Field for Vec<Taken> {
 }
 
 fn numbers(from: &Registers, register: u16) -> Result<Vec<u64>, RegisterError> {
-    let bytes = from.text(register).unwrap_or_default();
+    let bytes = from.text(register).cloned().unwrap_or_default();
     let (numbers, rest) = bytes.as_chunks();
     if !rest.is_empty() {
         let what = "numbers of 8 bytes were expected";

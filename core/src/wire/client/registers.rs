@@ -61,11 +61,17 @@ enum RegisterValue {
 pub(super) struct Registers {
     // A request sets about ten registers. A linear search is faster than a map for so few.
     set: Vec<(u16, RegisterValue)>,
+    /// Has the [`bit_of`] each of these. Most registers that a request reads are not set.
+    filter: u128,
     /// The first problem of the request that is being built. The request must not be executed
     /// without the part that could not be read.
     bad: Option<RegisterError>,
     /// The keys that `ADD_KEY` added to the claim.
     parts: Vec<Part>,
+}
+
+const fn bit_of(number: u16) -> u128 {
+    1 << (number % 128)
 }
 
 impl Registers {
@@ -82,10 +88,12 @@ impl Registers {
             },
             Param::Nothing => return,
         };
-        let known = self.set.iter_mut().find(|(of, _)| *of == command.number);
-        if let Some((_, old)) = known {
+        if self.may_have(command.number)
+            && let Some((_, old)) = self.set.iter_mut().find(|(of, _)| *of == command.number)
+        {
             *old = value;
         } else {
+            self.filter |= bit_of(command.number);
             self.set.push((command.number, value));
             assert!(
                 self.set.len() <= n::ALL.len(),
@@ -106,25 +114,37 @@ impl Registers {
 
     /// Clears the registers after a command executed, except for those that stay.
     pub(super) fn clear_claim(&mut self) {
-        self.set.retain(|(number, _)| STAYING.contains(number));
+        self.retain(|number| STAYING.contains(&number));
         self.bad = None;
         self.parts.clear();
     }
 
     /// Clears all registers.
     pub(super) fn clear(&mut self) {
-        self.set.clear();
+        self.retain(|_| false);
         self.bad = None;
         self.parts.clear();
     }
 
     /// Clears the registers of a row, except for the request that the answer belongs to.
     pub(super) fn clear_row(&mut self) {
-        self.set.retain(|(number, _)| *number == n::REQUEST_ID);
+        self.retain(|number| number == n::REQUEST_ID);
         self.parts.clear();
     }
 
+    fn retain(&mut self, keep: impl Fn(u16) -> bool) {
+        self.set.retain(|(number, _)| keep(*number));
+        self.filter = self.set.iter().fold(0, |all, (of, _)| all | bit_of(*of));
+    }
+
+    const fn may_have(&self, number: u16) -> bool {
+        self.filter & bit_of(number) != 0
+    }
+
     fn value(&self, number: u16) -> Option<&RegisterValue> {
+        if !self.may_have(number) {
+            return None;
+        }
         let found = self.set.iter().find(|(of, _)| *of == number);
         found.map(|(_, value)| value)
     }
@@ -144,9 +164,9 @@ impl Registers {
         }
     }
 
-    pub(super) fn text(&self, number: u16) -> Option<Bytes> {
+    pub(super) fn text(&self, number: u16) -> Option<&Bytes> {
         match self.value(number) {
-            Some(RegisterValue::Text(text)) => Some(text.clone()),
+            Some(RegisterValue::Text(text)) => Some(text),
             Some(RegisterValue::Int(_) | RegisterValue::Bytes16(_) | RegisterValue::Bytes32(_))
             | None => None,
         }
@@ -221,7 +241,7 @@ impl Registers {
     pub(super) fn add_part(&mut self) -> Result<(), RegisterError> {
         let (key, mode) = (self.key()?, self.mode()?);
         self.parts.push(Part { key, mode });
-        self.set.retain(|(number, _)| !OF_ONE_KEY.contains(number));
+        self.retain(|number| !OF_ONE_KEY.contains(&number));
         // The limits are checked for each key, so that no more is kept than a claim may have.
         let (count, bytes) = (self.parts.len(), self.parts.iter());
         let len = bytes.map(|part| part.key.as_bytes().len()).sum();
@@ -248,9 +268,12 @@ impl Registers {
 
     /// All keys of the claim: those that `ADD_KEY` added, and the one in the registers.
     pub(super) fn parts(&self) -> Result<Parts, RegisterError> {
+        if self.parts.is_empty() {
+            return Ok(Parts::one(self.key()?, self.mode()?));
+        }
         let mut parts = self.parts.clone();
         let is_set = |number: &u16| self.value(*number).is_some();
-        if parts.is_empty() || OF_ONE_KEY.iter().any(is_set) {
+        if OF_ONE_KEY.iter().any(is_set) {
             let (key, mode) = (self.key()?, self.mode()?);
             parts.push(Part { key, mode });
         }
@@ -261,12 +284,12 @@ impl Registers {
     pub(super) fn key(&self) -> Result<Key, RegisterError> {
         match (self.text(n::LOCK_NAME), self.text(n::KEY_VALUES)) {
             (Some(name), None) => {
-                let path = core::str::from_utf8(&name).ok();
+                let path = core::str::from_utf8(name).ok();
                 let key = path.and_then(|path| Key::from_path(path).ok());
                 let what = "a path of 1 to 1024 bytes of UTF-8 was expected";
                 key.ok_or(bad_value(n::LOCK_NAME, what))
             }
-            (None, Some(pairs)) => Key::parse(pairs).map_err(|_| {
+            (None, Some(pairs)) => Key::parse(pairs.clone()).map_err(|_| {
                 let what = "the canonical bytes of pairs were expected";
                 bad_value(n::KEY_VALUES, what)
             }),

@@ -194,7 +194,7 @@ pub(super) fn read(
             follows: Field::get(registers, n::RENEWAL)?,
         },
         ask: if elsewhere {
-            let zone = registers.text(n::ZONE).unwrap_or_default();
+            let zone = registers.text(n::ZONE).cloned().unwrap_or_default();
             let zone = String::from_utf8_lossy(&zone).into_owned();
             let ask = Box::new(ask);
             Ask::Elsewhere { zone, ask }
@@ -206,7 +206,7 @@ pub(super) fn read(
 
 fn other_user(registers: &Registers) -> Option<Box<str>> {
     let name = registers.text(n::ON_BEHALF_OF)?;
-    (!name.is_empty()).then(|| String::from_utf8_lossy(&name).into())
+    (!name.is_empty()).then(|| String::from_utf8_lossy(name).into())
 }
 
 /// The command that `EXPLAIN` asks about.
@@ -240,7 +240,7 @@ fn zone(registers: &Registers, shared: &Shared) -> Result<ZoneId, RegisterError>
     let Some(name) = registers.text(n::ZONE) else {
         return Ok(ZoneId::new(0));
     };
-    let name = core::str::from_utf8(&name).ok();
+    let name = core::str::from_utf8(name).ok();
     let zone = name.and_then(|name| shared.zone_named(name));
     let what = "there is no such zone";
     zone.ok_or(RegisterError::new(codes::UNKNOWN_ZONE, n::ZONE, what))

@@ -330,7 +330,7 @@ impl ServerConnection {
         }
         self.check_session(&request, execute)?;
         if execute == n::AUTHENTICATE {
-            let key = self.registers().text(n::PASSWORD);
+            let key = self.registers().text(n::PASSWORD).cloned();
             let key = key.ok_or(registers::missing(n::PASSWORD))?;
             self.principal = Principal::Key(KeyHash::of(&key));
         }

@@ -73,7 +73,7 @@ impl Field for Group {
     }
 
     fn find(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
-        let key = from.text(register).map(Key::parse).transpose();
+        let key = from.text(register).cloned().map(Key::parse).transpose();
         let what = "the canonical bytes of pairs were expected";
         Ok(key
             .map_err(|_| bad_value(register, what))?
