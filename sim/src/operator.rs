@@ -16,12 +16,12 @@ pub fn asks(shared: &Shared, change: Change, request: u64) -> Input {
         by: "operator".to_owned(),
         change,
     };
-    Input::Request {
-        tag: Tag {
+    Input::request(
+        Tag {
             conn: OPERATOR,
             request,
         },
-        request: Request {
+        Request {
             zone: ZoneId::new(0),
             principal: Principal::Local,
             on_behalf_of: None,
@@ -32,5 +32,5 @@ pub fn asks(shared: &Shared, change: Change, request: u64) -> Input {
             timing: Timing::default(),
             ask: Ask::Admin(Admin::Configure(configure)),
         },
-    }
+    )
 }

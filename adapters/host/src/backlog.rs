@@ -31,9 +31,9 @@ impl Backlog {
         self.order.is_empty()
     }
 
-    pub(crate) fn push(&mut self, tag: Tag, request: Request) {
+    pub(crate) fn push(&mut self, tag: Tag, request: Box<Request>) {
         self.order.push(request.lane(), tag);
-        let (request, returns) = (Box::new(request), None);
+        let returns = None;
         self.requests.insert(tag, Waiting { request, returns });
     }
 
@@ -56,7 +56,7 @@ impl Backlog {
             let Some(Waiting { request, returns }) = self.requests.remove(&tag) else {
                 continue;
             };
-            let (request, conn) = (*request, tag.conn);
+            let conn = tag.conn;
             room = room.saturating_sub(request.cost());
             inputs.push(Input::Request { tag, request });
             inputs.extend(returns.map(|returns| Input::Gone { tag, returns }));

@@ -60,15 +60,11 @@ pub(crate) enum FromPeer {
 }
 
 /// An event from the connection of a caller.
-#[expect(
-    clippy::large_enum_variant,
-    reason = "nearly all of them are requests, so a box for each would only cost time"
-)]
 pub(crate) enum FromCaller {
     /// A new connection.
     Open(u64, Box<dyn Replies>),
     /// A request, and its place unless it has waited for room.
-    Request(Tag, Request, Option<QueuePlace>),
+    Request(Tag, Box<Request>, Option<QueuePlace>),
     /// The caller does not wait for the answer any more.
     Gone { tag: Tag, returns: bool },
     /// The connection has caught up with its replies.
@@ -253,13 +249,13 @@ impl Conn {
     /// The queue is full, or the server is stopping: answer "busy".
     pub fn request(&self, request: u64, what: Request) -> Result<(), Full> {
         let place = QueuePlace::take(&self.lanes, what.lane())?;
-        let request = FromCaller::Request(self.tag(request), what, Some(place));
+        let request = FromCaller::Request(self.tag(request), Box::new(what), Some(place));
         self.callers.try_send(request).map_err(|_| Full)
     }
 
     /// Passes on a request, as [`Self::request`], and waits while the queue is full.
     pub async fn insist(&self, request: u64, what: Request) {
-        self.tell(FromCaller::Request(self.tag(request), what, None))
+        self.tell(FromCaller::Request(self.tag(request), Box::new(what), None))
             .await;
     }
 

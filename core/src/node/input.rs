@@ -36,10 +36,6 @@ mod timing;
 /// `Input` and `Output` are not `non_exhaustive`: a new variant must stop every host from
 /// compiling.
 #[derive(Debug)]
-#[expect(
-    clippy::large_enum_variant,
-    reason = "most inputs are requests, and a box for each would cost more than it saves"
-)]
 pub enum Input {
     /// Time passed, and nothing else happened.
     Tick,
@@ -158,8 +154,8 @@ pub enum Input {
     Request {
         /// The caller's connection, and the number of the request.
         tag: Tag,
-        /// The request.
-        request: Request,
+        /// The request. It is moved many times, and is several times as large as any other input.
+        request: Box<Request>,
     },
     /// The caller of a request disconnected, and can get no answer.
     Gone {
@@ -181,6 +177,14 @@ pub enum Input {
         /// Whether it lags behind.
         is_congested: bool,
     },
+}
+
+impl Input {
+    /// The input for a request of a caller.
+    pub fn request(tag: Tag, request: Request) -> Self {
+        let request = Box::new(request);
+        Self::Request { tag, request }
+    }
 }
 
 /// A request of a client, or of the server itself.

@@ -227,7 +227,7 @@ impl Node {
                 match asked.remove().question {
                     Question::Query(by, query) => self.reply_to(tag, (&by.0, by.1), query, stamp),
                     Question::Number(asked) => self.reply(tag, self.answer_unknown_number(&asked)),
-                    Question::Early(request) => self.request(tag, *request),
+                    Question::Early(request) => self.request(tag, request),
                 }
             }
         }

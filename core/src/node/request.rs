@@ -25,9 +25,9 @@ use bytes::Bytes;
 const NOT_EXPLAINED: &str = "only a request that changes something can be explained";
 
 impl Node {
-    pub(super) fn request(&mut self, tag: Tag, request: Request) {
+    pub(super) fn request(&mut self, tag: Tag, request: Box<Request>) {
         let zone = request.zone;
-        let copy = self.starts_alone().then(|| Box::new(request.clone()));
+        let copy = self.starts_alone().then(|| request.clone());
         let before = self.out.len();
         match (self.accept(tag, request), copy) {
             (Ok(()), _) => {}
@@ -46,7 +46,7 @@ impl Node {
         self.config.quorum() == 1 && self.machine.applied() <= self.readiness.begun_at()
     }
 
-    fn accept(&mut self, tag: Tag, request: Request) -> Result<(), Stop> {
+    fn accept(&mut self, tag: Tag, request: Box<Request>) -> Result<(), Stop> {
         self.check_arrival(&request)?;
         let deadline = self.deadline(&request);
         let user = if deadline == Deadline::MISSED {
@@ -63,7 +63,7 @@ impl Node {
         }
         if let Ask::Explain { ask, is_stale } = request.ask {
             let ask = *ask;
-            self.explain(tag, (Request { ask, ..request }, user), is_stale)
+            self.explain(tag, (Request { ask, ..*request }, user), is_stale)
         } else {
             self.serve(tag, (request, user), deadline)
         }
@@ -95,11 +95,11 @@ impl Node {
     fn serve(
         &mut self,
         tag: Tag,
-        (request, user): (Request, Bytes),
+        (request, user): (Box<Request>, Bytes),
         deadline: Deadline,
     ) -> Result<(), Stop> {
         let (arrived, lane) = (self.arrival(&request), request.lane());
-        let Request { zone, ask, .. } = &request;
+        let Request { zone, ask, .. } = &*request;
         let zone = *zone;
         if let Ask::Admin(Admin::HandOver { to }) = ask {
             self.replica.on_hand_over(self.now, *to, &mut self.effects);
@@ -112,9 +112,7 @@ impl Node {
         self.attach_early(zone, tag, ask);
         let identity = request.identity();
         let by = (&identity, zone);
-        let to_check = request
-            .depends_on_rights()
-            .then(|| Box::new(request.clone()));
+        let to_check = request.depends_on_rights().then(|| request.clone());
         match self.plan(by, request.ask)? {
             Handling::Propose(operation) => {
                 let caller = ReplyTo {
@@ -325,7 +323,7 @@ impl Node {
         command.command_id = self.pending.next_command_id();
         command.validity = self.validity(&command, &caller, born);
         let proposal = self.pending.add(&command, caller, born, self.now);
-        self.replica.propose(alloc::vec![proposal]);
+        self.replica.propose([proposal]);
     }
 
     fn validity(&self, command: &Command, caller: &ReplyTo, born: HostTime) -> Validity {
@@ -404,7 +402,7 @@ impl Node {
             trace: TraceId::default(),
         };
         let proposal = self.pending.add(&command, caller, self.now, self.now);
-        self.replica.propose(alloc::vec![proposal]);
+        self.replica.propose([proposal]);
     }
 
     fn read(

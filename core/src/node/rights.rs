@@ -227,7 +227,6 @@ impl Node {
             }
         };
         let enforcement = rights.enforcement();
-        let may_be_waived = may_be_waived(&request.ask);
         if request.on_behalf_of.is_some() && !is_of_users {
             return Err(Failure::Invalid(NO_SERVICE).into());
         }
@@ -236,7 +235,10 @@ impl Node {
             return Err(Failure::NoSuchZone.into());
         }
         let (name, is_done) = match user {
-            User::Named(name) => (name, may_be_waived && enforcement != Enforcement::On),
+            User::Named(name) => (
+                name,
+                enforcement != Enforcement::On && may_be_waived(&request.ask),
+            ),
             User::Local if enforcement == Enforcement::Warn => ("anonymous", true),
             User::Local | User::Itself => return Ok(Bytes::new()),
         };

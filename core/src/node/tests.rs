@@ -478,7 +478,7 @@ impl World {
             timing: Timing::default(),
             ask,
         };
-        (tag, Input::Request { tag, request })
+        (tag, Input::request(tag, request))
     }
 
     fn reply(&self, tag: Tag) -> Option<&Reply> {

@@ -70,7 +70,7 @@ fn a_frame_takes_so_many_proposals_however_small_they_are() {
     };
     let count = PROPOSALS_MAX + 1;
     let mut out = Vec::new();
-    replica.propose((1..=count as u64).map(proposal).collect());
+    replica.propose((1..=count as u64).map(proposal));
     replica.on_flush(at(0), &mut out);
     let forwarded = |effect: &Effect| match effect {
         Effect::Send {

@@ -53,7 +53,7 @@ impl Stage {
         };
         self.note(number - 1, &format!("{client} asks for the lock"));
         let tag = Tag { conn, request: 1 };
-        self.hand(number - 1, Input::Request { tag, request });
+        self.hand(number - 1, Input::request(tag, request));
         self.settle();
     }
 
@@ -79,7 +79,7 @@ impl Stage {
             ask: Ask::Read(query),
         };
         let tag = Tag { conn, request: 2 };
-        self.hand(number - 1, Input::Request { tag, request });
+        self.hand(number - 1, Input::request(tag, request));
     }
 
     fn key(&self) -> Key {

@@ -96,7 +96,7 @@ impl World {
             if !has_waited_here {
                 request.timing.arrived = Some(self.servers[server].clock.read(self.now));
             }
-            self.tell(server, Input::Request { tag, request });
+            self.tell(server, Input::request(tag, request));
         }
     }
 

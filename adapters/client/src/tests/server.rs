@@ -188,7 +188,7 @@ impl World {
                 request: one.number,
             };
             let request = one.request;
-            self.step(Input::Request { tag, request });
+            self.step(Input::request(tag, request));
         }
         self.conns.values().for_each(|conn| conn.writer.flush());
     }

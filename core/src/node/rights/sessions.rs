@@ -174,7 +174,7 @@ impl Node {
             if let Err(why) = self.check_arrival(&request) {
                 self.fail(tag, why);
             } else if self.resume_check(&request, &mut budget).is_ready() {
-                self.request(tag, *request);
+                self.request(tag, request);
             } else {
                 self.checked_sessions.waiting.insert(tag, request);
             }

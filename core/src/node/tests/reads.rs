@@ -44,7 +44,7 @@ impl World {
                 key: Key::from_path("a").unwrap(),
             }),
         };
-        self.step(1, Input::Request { tag: TAG, request });
+        self.step(1, Input::request(TAG, request));
     }
 
     /// The second server answers a round. Returns what the reader has got by then.
@@ -115,7 +115,7 @@ fn reads_of_one_tick_share_one_round() {
                 key: Key::from_path("a").unwrap(),
             }),
         };
-        Input::Request { tag, request }
+        Input::request(tag, request)
     };
     let mut out = Vec::new();
     let now = world.now;

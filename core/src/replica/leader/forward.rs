@@ -24,7 +24,7 @@ impl Replica {
     }
 
     /// Asks for `proposals` of this server to be decided.
-    pub fn propose(&mut self, proposals: Vec<Proposal>) {
+    pub fn propose(&mut self, proposals: impl IntoIterator<Item = Proposal>) {
         let me = self.config.me();
         if self.leads_a_quorum() {
             self.enqueue(me, proposals);
@@ -47,7 +47,7 @@ impl Replica {
         }
     }
 
-    fn enqueue(&mut self, from: NodeId, proposals: Vec<Proposal>) {
+    fn enqueue(&mut self, from: NodeId, proposals: impl IntoIterator<Item = Proposal>) {
         let Role::Leading(leading) = &mut self.role else {
             return;
         };

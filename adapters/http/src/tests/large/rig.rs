@@ -141,7 +141,7 @@ impl Rig {
         self.requests = numbers.end;
         let tags: Vec<Tag> = numbers.map(tag_of).collect();
         let inputs = tags.iter().zip(requests);
-        self.round(inputs.map(|(&tag, request)| Input::Request { tag, request }));
+        self.round(inputs.map(|(&tag, request)| Input::request(tag, request)));
         tags
     }
 

@@ -130,8 +130,8 @@ impl Steps for Relay {
         let rig = &mut lock(&self.large).rig;
         if let Input::Request { tag, mut request } = input {
             request.timing.arrived = None; // the node has another clock
-            lock(&self.asked).push(request.clone());
-            let replies = rig.ask(vec![request]).into_iter();
+            lock(&self.asked).push((*request).clone());
+            let replies = rig.ask(vec![*request]).into_iter();
             out.extend(replies.map(|reply| Output::Reply { tag, reply }));
         }
         out.extend(
