@@ -7,7 +7,7 @@ use crate::error::DiskError;
 use crate::files::{self, Files, create_private_folder};
 use crate::keeper::{self, SnapshotFiles};
 use crate::lock::DirectoryLock;
-use crate::segments::Segments;
+use crate::segments::{Segments, Urgency};
 use crate::spare::{AHEAD, Spares};
 use crate::superblock::SuperblockFile;
 use crate::trace::FileEvent;
@@ -138,7 +138,7 @@ impl Disk {
         SuperblockFile::make(&unfinished, first, files.clone())?;
         files.sync_folder(dir)?;
         let number = SegmentNo::new(1);
-        segments.make(number, options.sizes.of(number))?;
+        segments.make(number, options.sizes.of(number), &Urgency::raised())?;
         if state.is_some() || was_interrupted {
             let (files, lock) = (files.clone(), Arc::clone(&lock));
             SnapshotFiles::open(dir, identity.cluster, files, Arc::default(), lock)?

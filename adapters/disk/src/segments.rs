@@ -13,6 +13,10 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::Duration;
 use tenure_core::ids::SegmentNo;
 
 /// The folder of the segments in a data directory.
@@ -24,7 +28,29 @@ const PAGE: [u8; 4096] = [0; 4096];
 
 /// A segment is synced in steps while it is filled. The sync of a group goes to the same disk, so
 /// it waits for at most one step.
-const SYNC_EVERY: u64 = 1 << 20;
+const URGENT_STEP: u64 = 1 << 20;
+/// A segment that is not urgent gets smaller steps with pauses, up to 32 MB a second. Most syncs of
+/// groups then wait for no step.
+const PACED_STEP: u64 = 128 << 10;
+const PAUSE: Duration = Duration::from_millis(4);
+
+/// Whether a segment must be finished as soon as possible. It can become so while it is filled.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Urgency(Arc<AtomicBool>);
+
+impl Urgency {
+    pub(crate) fn raised() -> Self {
+        Self(Arc::new(true.into()))
+    }
+
+    pub(crate) fn raise(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+
+    fn is_raised(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+}
 
 /// The folder of the log.
 #[derive(Clone, Debug)]
@@ -83,10 +109,15 @@ impl Segments {
     }
 
     /// Makes a segment: writes zeros to every byte, syncs the file, and then gives it its name.
-    pub(crate) fn make(&self, number: SegmentNo, bytes: u64) -> Result<File, DiskError> {
+    pub(crate) fn make(
+        &self,
+        number: SegmentNo,
+        bytes: u64,
+        urgency: &Urgency,
+    ) -> Result<File, DiskError> {
         let path = self.path(number);
         let unfinished = path.with_extension("new");
-        let made = self.fill(&unfinished, bytes).map_err(|error| {
+        let made = self.fill(&unfinished, bytes, urgency).map_err(|error| {
             // Frees the space. If this fails too, the next start does it.
             drop(self.files.remove(&unfinished));
             full(&path, bytes, error)
@@ -96,13 +127,16 @@ impl Segments {
         Ok(made)
     }
 
-    fn fill(&self, path: &Path, bytes: u64) -> Result<File, DiskError> {
+    fn fill(&self, path: &Path, bytes: u64, urgency: &Urgency) -> Result<File, DiskError> {
         let file = self.files.create(path)?;
         calm(&file, path)?;
         let page = u64::try_from(PAGE.len()).unwrap_or(u64::MAX);
         for at in (0..bytes).step_by(PAGE.len()) {
             self.files.write((&file, path), at, &PAGE)?;
-            if (at + page).is_multiple_of(SYNC_EVERY) {
+            if (at + page).is_multiple_of(PACED_STEP) && !urgency.is_raised() {
+                self.files.sync((&file, path))?;
+                thread::sleep(PAUSE);
+            } else if (at + page).is_multiple_of(URGENT_STEP) {
                 self.files.sync((&file, path))?;
             }
         }

@@ -10,7 +10,7 @@
 
 use crate::disk::DiskState;
 use crate::error::DiskError;
-use crate::segments::Segments;
+use crate::segments::{Segments, Urgency};
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io;
@@ -46,6 +46,8 @@ pub(crate) struct Spares {
     next: SegmentNo,
     ready: VecDeque<(SegmentNo, File)>,
     making: Option<Receiver<Made>>,
+    /// That of the segment which is being made.
+    urgency: Urgency,
     /// The last failed attempt to make a segment.
     failed: Option<SpareRetry>,
     shared: Arc<DiskState>,
@@ -74,6 +76,7 @@ impl Spares {
             next,
             ready: found.into(),
             making: None,
+            urgency: Urgency::default(),
             failed: None,
             shared,
         };
@@ -141,12 +144,14 @@ impl Spares {
             panic!("`need` has provided a segment");
         };
         self.top_up();
+        self.hurry_if_few();
         Ok(taken)
     }
 
     /// Waits for the segment that is being made.
     pub(crate) fn wait(&mut self) {
         if let Some(making) = self.making.take() {
+            self.urgency.raise();
             let made = making.recv().unwrap_or_else(|_| Err(gone()));
             self.made(made);
         }
@@ -193,14 +198,24 @@ impl Spares {
         }
     }
 
+    /// The segment that is being made is urgent if at most the emergency segment is ready.
+    fn hurry_if_few(&self) {
+        if self.ready.len() < AHEAD - 1 {
+            self.urgency.raise();
+        }
+    }
+
     /// Begins to make the next segment. An earlier failure is reported until one succeeds.
     fn begin(&mut self) {
         assert!(self.making.is_none(), "one segment is created at a time");
         let (tell, made) = sync_channel(1);
         let (segments, number, bytes) =
             (self.segments.clone(), self.next, self.sizes.of(self.next));
+        self.urgency = Urgency::default();
+        self.hurry_if_few();
+        let urgency = self.urgency.clone();
         // The receiver is gone when the server stops.
-        let work = move || drop(tell.send(make(&segments, number, bytes)));
+        let work = move || drop(tell.send(make(&segments, number, bytes, &urgency)));
         let path = self.segments.path(self.next);
         match thread::Builder::new()
             .name("log-spare".to_owned())
@@ -215,11 +230,11 @@ impl Spares {
     }
 }
 
-fn make(segments: &Segments, number: SegmentNo, bytes: u64) -> Made {
+fn make(segments: &Segments, number: SegmentNo, bytes: u64, urgency: &Urgency) -> Made {
     if !segments.may_hold(bytes) {
         return Err((no_room(segments.path(number), bytes), Cost::Nothing));
     }
-    let made = segments.make(number, bytes);
+    let made = segments.make(number, bytes, urgency);
     made.map_err(|error| (error, Cost::Zeros))
 }
 
