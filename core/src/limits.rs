@@ -39,6 +39,10 @@ pub const INVITES_MAX: usize = 16;
 /// The longest validity of an invitation in milliseconds, a week.
 pub const INVITE_MS_MAX: u64 = 7 * 24 * 3600 * 1000;
 
+/// Entries in quick succession after which a follower tries to defer its syncs (rule 53). It has then
+/// measured how long decisions take.
+pub const STREAK_TO_DEFER: u32 = 64;
+
 /// Bytes of one log entry.
 pub const ENTRY_BYTES_MAX: usize = 1 << 20;
 /// Commands in one log entry.

@@ -13,6 +13,7 @@
 //! |---|---|
 //! | `effect` | the actions that a replica asks its host for |
 //! | `acceptor` | promises and accepts (Paxos Made Simple, §2.2, phases 1b and 2b) |
+//! | `deferred_sync` | records that wait for a larger sync |
 //! | `candidate` | pre-vote, prepare, and the choice of values (phases 1a and 2a) |
 //! | `leader` | proposing, replication, commit |
 //! | `quorum` | the only place where votes become evidence |
@@ -33,6 +34,7 @@ mod candidate;
 mod catchup;
 mod clock;
 mod clocks;
+mod deferred_sync;
 mod durable_slot;
 mod effect;
 mod election;
@@ -67,6 +69,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use candidate::{Polling, Preparing};
 use catchup::CatchUp;
+use deferred_sync::DeferredSync;
 use durable_slot::DurableSlot;
 use election::ElectionState;
 use epochs::EpochChange;
@@ -77,7 +80,7 @@ use log::MemoryLog;
 use message::{Digest, Message, Proposal};
 use quorum::PromisePart;
 use reads::ReadQueue;
-use record::{Record, Recovered};
+use record::Recovered;
 use rounds::{Pong, Rounds};
 use snapshot_transfer::SnapshotTransfer;
 
@@ -131,6 +134,7 @@ pub struct Replica {
     records: RecordNo,
     durable: RecordNo,
     durable_slot: DurableSlot,
+    deferred: DeferredSync,
     peers: BTreeMap<NodeId, Peer>,
     election: ElectionState,
     leader_history: LeaderHistory,
@@ -182,6 +186,7 @@ impl Replica {
             role: Role::Following,
             acceptor: Acceptor::new(recovered.promised, config.epoch()),
             durable_slot: DurableSlot::new(log.decided()),
+            deferred: DeferredSync::default(),
             log,
             bounds: Bounds::default(),
             records: RecordNo::new(0),
@@ -250,8 +255,11 @@ impl Replica {
     pub fn wake_at(&self) -> HostTime {
         let next = self.rounds.next_at().min(self.election_wake_at());
         let waits = self.catchup_wake_at().into_iter();
+        let leading = self.role.leading();
         waits
             .chain(self.transfer.wake_at())
+            .chain(self.deferred.wake_at())
+            .chain(leading.and_then(|leading| leading.gathers_until(self.now)))
             .fold(next, HostTime::min)
     }
 
@@ -354,6 +362,7 @@ impl Replica {
         self.flush_replication(out);
         self.flush_hand_over(out);
         self.turn_epoch(out);
+        self.flush_deferred(out);
     }
 
     /// Tells the replica that the log is applied up to an entry with this stamp, so agreed time
@@ -479,16 +488,6 @@ impl Replica {
             leading.audit(&self.log)?;
         }
         Ok(())
-    }
-
-    fn append(&mut self, record: Record, out: &mut Vec<Effect>) -> RecordNo {
-        self.records = self.records.next();
-        self.disk.appended(self.records, self.now);
-        out.push(Effect::Append {
-            number: self.records,
-            record,
-        });
-        self.records
     }
 
     /// Returns to following. A leader's open proposals stay accepted, because the next leader may

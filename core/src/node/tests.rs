@@ -22,6 +22,7 @@ use core::time::Duration;
 mod again;
 mod attached;
 mod backups;
+mod batching;
 mod bound;
 mod configuration;
 mod digests;

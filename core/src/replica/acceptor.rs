@@ -345,6 +345,8 @@ impl Replica {
                 if !self.has_room_for(slot) {
                     break; // the leader sends it again when a lower slot is decided
                 }
+                let streak_min = self.bounds.streak_to_defer;
+                self.deferred.on_accepted(slot, self.now, streak_min);
                 self.accept(accept.ballot, accept.base, slot, entry, out);
                 self.acceptor.frontier.upto = slot;
             } else if self.contradicts(accept.ballot, slot, &entry) {

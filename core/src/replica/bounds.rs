@@ -17,6 +17,8 @@ pub struct Bounds {
     pub entry_commands: usize,
     /// Bytes of entries or commands in one frame. A larger one travels alone.
     pub batch_bytes: usize,
+    /// Entries in quick succession after which a follower tries to defer its syncs.
+    pub streak_to_defer: u32,
 }
 
 impl Default for Bounds {
@@ -28,6 +30,7 @@ impl Default for Bounds {
             reads: limits::READS_MAX,
             entry_commands: limits::ENTRY_COMMANDS_MAX,
             batch_bytes: limits::BATCH_BYTES_MAX,
+            streak_to_defer: limits::STREAK_TO_DEFER,
         }
     }
 }

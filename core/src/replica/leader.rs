@@ -1,6 +1,7 @@
 //! The leader: proposing, replication, commit.
 
 mod forward;
+mod gathering;
 mod outranked;
 mod queue;
 mod replication;
@@ -25,6 +26,7 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use core::time::Duration;
+use gathering::Gathering;
 use outranked::Outranked;
 pub(super) use queue::LaneAndCost;
 use queue::ProposalQueue;
@@ -68,6 +70,7 @@ pub(super) struct Leading {
     proposed_bytes: usize,
     progress: BTreeMap<NodeId, Progress>,
     queue: ProposalQueue,
+    gathering: Gathering,
     /// Whether the node wants an entry even without commands, because agreed time must be written.
     wants_entry: bool,
     /// Whether the node has decided entries to apply first.
@@ -120,6 +123,7 @@ impl Leading {
             proposed_bytes: 0,
             progress: peers.map(progress).collect(),
             queue: ProposalQueue::default(),
+            gathering: Gathering::default(),
             wants_entry: false,
             is_held: false,
             blocked_since: None,
@@ -286,9 +290,11 @@ impl Leading {
         assert!(commit < self.next, "only what was proposed commits");
         self.commit = commit;
         while let Some(first) = self.proposed.pop_front_if(|first| first.slot <= commit) {
+            let took = now.since(first.since);
+            self.gathering.on_decided(took);
             out.push(Effect::Decided {
                 slot: first.slot,
-                took: now.since(first.since),
+                took,
                 traces: first.traces,
             });
             self.proposed_bytes -= first.bytes;
@@ -428,7 +434,8 @@ impl Replica {
             };
             let has_work = leading.wants_entry || !leading.queue.is_empty();
             let may = leading.may_propose(self.now, &self.bounds) && self.space != Space::Full;
-            if !has_work || !may || leading.own.len() > proposed {
+            let gathers = proposed == 0 && leading.gathers_until(self.now).is_some();
+            if !has_work || !may || leading.own.len() > proposed || gathers {
                 if !leading.queue.is_empty() {
                     leading.blocked_since.get_or_insert(self.now);
                 }
@@ -443,6 +450,7 @@ impl Replica {
                 return;
             }
             leading.wants_entry = false;
+            leading.gathering.on_proposed(builder.len());
             let stamp = leading.clock.read(self.now);
             self.propose_entry(builder.finish(EntryKind::Batch, stamp), out);
             if let Role::Leading(leading) = &mut self.role

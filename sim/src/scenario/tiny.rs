@@ -156,6 +156,11 @@ impl HostKnobs {
             reads: tiny.reads.unwrap_or(bounds.reads),
             entry_commands: tiny.entry_commands.unwrap_or(bounds.entry_commands),
             batch_bytes: tiny.batch_bytes.unwrap_or(bounds.batch_bytes),
+            // Few runs have a load that is steady for longer.
+            streak_to_defer: tiny
+                .commands
+                .or(tiny.open_slots)
+                .map_or(bounds.streak_to_defer, |_| 1),
         };
         let queues = limits.queues;
         limits.queues = Queues {

@@ -1,0 +1,120 @@
+//! Under load servers make larger entries and fewer syncs, but not at the cost of a round trip
+//! (rules 53 and 54).
+
+use super::*;
+use alloc::format;
+
+const SYNC: Duration = Duration::from_micros(200);
+const NEAR: Duration = Duration::from_micros(100);
+/// The time between two requests of a steady load.
+const STEP: Duration = Duration::from_micros(50);
+
+fn cluster(one_way: Duration) -> World {
+    let mut world = World::new(3);
+    (1..=3).for_each(|node| world.slow_disk(node, SYNC));
+    world.stretch(one_way);
+    world.run(MS * 2000);
+    assert_eq!(world.leader(), 1);
+    world
+}
+
+/// Gives the leader so many requests in one round. Returns the last.
+fn ask(world: &mut World, count: usize) -> Tag {
+    let mut last = None;
+    for _ in 0..count {
+        let (tag, input) = world.request(Client::None, acquire(&format!("{}", world.tags % 4), 0));
+        world.gathered.push_back(input);
+        last = Some(tag);
+    }
+    world.step(1, Input::Flush);
+    last.unwrap()
+}
+
+/// The time until a request is answered.
+fn await_answer(world: &mut World, tag: Tag) -> Duration {
+    let began = world.now;
+    while world.reply(tag).is_none() {
+        assert!(world.now.since(began) < MS * 100, "it is answered");
+        world.run(STEP);
+    }
+    world.replies.clear();
+    world.now.since(began)
+}
+
+/// The times of requests that come one after another, and how many of them `node` did not sync alone.
+fn cycles(world: &mut World, count: usize, node: u64) -> (Vec<Duration>, usize) {
+    let mut deferred = 0;
+    let times = (0..count).map(|_| {
+        let before = world.disks[&node].records.len();
+        let tag = ask(world, 1);
+        let took = await_answer(world, tag);
+        deferred += usize::from(world.disks[&node].records.len() == before);
+        took
+    });
+    (times.collect(), deferred)
+}
+
+#[test]
+fn only_the_follower_that_is_not_needed_syncs_in_batches_and_no_request_waits_for_it() {
+    let mut world = cluster(NEAR);
+    assert_eq!(cycles(&mut world, 100, 2).1, 0);
+    let (times, deferred) = cycles(&mut world, 80, 3);
+    assert!(deferred >= 65, "{deferred}");
+    assert!(times.iter().all(|took| *took == SYNC + NEAR * 2));
+    world.run(MS * 6);
+    let (appended, durable) = world.nodes[&3].replica.records();
+    assert_eq!(appended, durable);
+}
+
+#[test]
+fn that_follower_is_prompt_again_when_the_other_one_fails_or_slows_down() {
+    let faults: [fn(&mut World); 3] = [
+        |world| world.isolate(2),
+        |world| world.hung = Some(2),
+        |world| world.slow_disk(2, SYNC * 3),
+    ];
+    for fault in faults {
+        let mut world = cluster(NEAR);
+        assert!(cycles(&mut world, 100, 3).1 > 0);
+        fault(&mut world);
+        let (times, _) = cycles(&mut world, 400, 3);
+        let late = times.iter().filter(|took| **took > SYNC + NEAR * 2);
+        assert!(late.count() <= 20, "{times:?}");
+        assert!(times.iter().all(|took| *took <= MS * 2), "{times:?}");
+    }
+}
+
+/// How long a request waits for its entry, if it comes when the leader has synced one of `before` commands.
+fn wait_for_entry(world: &mut World, before: usize) -> Duration {
+    ask(world, before);
+    world.run(SYNC);
+    let (began, last) = (world.now, world.nodes[&1].replica.accepted());
+    ask(world, 1);
+    while world.nodes[&1].replica.accepted() == last {
+        assert!(world.now.since(began) < MS * 100, "it is proposed");
+        world.run(STEP);
+    }
+    let waited = world.now.since(began);
+    world.run(MS * 100);
+    waited
+}
+
+#[test]
+fn the_leader_gathers_only_under_load_and_for_near_followers() {
+    let mut world = cluster(NEAR);
+    cycles(&mut world, 1, 1);
+    assert_eq!(wait_for_entry(&mut world, 8), NEAR * 2);
+    assert_eq!(wait_for_entry(&mut world, 1), Duration::ZERO);
+    world.stretch(MS);
+    cycles(&mut world, 64, 1);
+    assert_eq!(wait_for_entry(&mut world, 8), Duration::ZERO);
+    assert_eq!(wait_for_entry(&mut cluster(MS * 5), 8), Duration::ZERO);
+}
+
+#[test]
+fn the_leader_stops_gathering_when_a_decision_is_late() {
+    let mut world = cluster(NEAR);
+    cycles(&mut world, 1, 1);
+    world.stretch(MS * 20);
+    assert_eq!(wait_for_entry(&mut world, 8), MS * 3 - SYNC);
+}
