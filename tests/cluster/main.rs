@@ -1,6 +1,7 @@
 //! Real processes on loopback, with files on disk. They are killed, stopped, restarted, added and
 //! removed under load.
 
+mod allocations;
 mod attached;
 mod backlog;
 mod backup;
@@ -31,6 +32,7 @@ mod operators;
 mod oracle;
 mod pipelined;
 mod plain;
+mod preload;
 mod receipts;
 mod roles;
 mod rotation;

@@ -4,7 +4,6 @@ use rustix::process::Signal;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
-use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 use tenure_core::ids::NodeId;
@@ -34,14 +33,7 @@ type Case = (u64, usize, Fault);
 /// Three servers with fast disks, and their numbers: the leader first.
 fn start() -> (Members, [usize; 3]) {
     let mut members = Members::new(3);
-    let source = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/../../tests/cluster/slow_disk.c"
-    );
-    let mut compiler = Command::new("cc");
-    compiler.args(["-shared", "-fPIC", source, "-o"]);
-    let built = compiler.arg(library(&members)).status();
-    assert!(built.expect("cc runs").success(), "cc builds {source}");
+    crate::preload::compile("slow_disk.c", &library(&members));
     for member in 1..=3 {
         start_member(&mut members, member);
     }
