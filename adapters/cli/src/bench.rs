@@ -14,6 +14,7 @@ mod report;
 mod tls;
 mod turns;
 mod usage;
+mod warm_up;
 
 use crate::access;
 use crate::args::endpoint;
@@ -50,6 +51,9 @@ const STOP: u8 = 2;
 /// How often a run that has counted no cycle in its time looks for the first one.
 const OVERTIME_SECONDS: f64 = 0.001;
 
+/// The default warm-up lasts this long, or a multiple of it.
+const WARM_UP_SECONDS: f64 = 1.0;
+
 /// What a run and its clients share.
 struct Progress {
     phase: AtomicU8,
@@ -73,9 +77,10 @@ pub(crate) struct Bench {
     /// Duration of the measurement. It lasts until at least one cycle is complete.
     #[arg(long, value_name = "SECONDS", default_value_t = 5.0, value_parser = seconds)]
     pub(crate) seconds: f64,
-    /// Duration of the warm-up before it.
-    #[arg(long, value_name = "SECONDS", default_value_t = 1.0, value_parser = seconds)]
-    pub(crate) warm_up: f64,
+    /// Duration of the warm-up before it. By default 1 s, and for new servers of Tenure up to 30 s more, until the
+    /// segments of their logs have reached the full size.
+    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
+    pub(crate) warm_up: Option<f64>,
     /// Let all clients take the same lock. By default each has its own.
     #[arg(long)]
     pub(crate) contend: bool,
@@ -234,7 +239,10 @@ async fn count_at(
         let error = clock::timeout(Duration::from_secs_f64(seconds), errors.recv()).await;
         error.flatten().map_or(Ok(()), Err)
     };
-    run_for(bench.warm_up).await?;
+    run_for(bench.warm_up.unwrap_or(WARM_UP_SECONDS)).await?;
+    while bench.warm_up.is_none() && !own.map_or(Ok(true), LocalCluster::is_warm)? {
+        run_for(WARM_UP_SECONDS).await?;
+    }
     let before = usage()?;
     let begin = clock::now();
     progress.phase.store(COUNT, Ordering::Relaxed);

@@ -6,6 +6,7 @@ use crate::log;
 use crate::login::Login;
 use crate::print::joined;
 use crate::several::{self, DevServers};
+use rustix::time::{ClockId, clock_gettime};
 use std::io::Write as _;
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -372,12 +373,14 @@ async fn report(mut status: watch::Receiver<Status>) {
     }
 }
 
-/// The disk counters as a line for the parent process.
+/// The disk counters and the CPU time as a line for the parent process.
 fn counters(counting: &Counting) -> String {
     let counters = counting.read();
     let (syncs, bytes) = (counters.syncs, counters.bytes);
     let micros = counters.sync_time.as_micros();
-    format!("counters syncs {syncs} bytes {bytes} sync_us {micros}\n")
+    let cpu = Duration::try_from(clock_gettime(ClockId::ProcessCPUTime));
+    let cpu = cpu.unwrap_or_default().as_nanos();
+    format!("counters syncs {syncs} bytes {bytes} sync_us {micros} cpu_ns {cpu}\n")
 }
 
 fn banner(name: &str, settings: &Settings) -> String {

@@ -1,7 +1,8 @@
 //! The servers that a bench starts: processes on loopback, with files in a temporary folder.
 
 use super::native::NativeClient;
-use super::usage::ResourceUsage;
+use super::usage::{Counters, ResourceUsage};
+use super::warm_up::WarmUp;
 use super::{Bench, Speaks};
 use crate::exit::{Code, Exit};
 use crate::several::{DevServers, make_shared_key};
@@ -30,6 +31,7 @@ pub(super) struct LocalCluster {
     pub(super) dialer: Dialer,
     /// The time from the start of the first process to the first lock.
     pub(super) cold_start: Duration,
+    warm_up: WarmUp,
 }
 
 pub(super) struct ServerProcess {
@@ -85,6 +87,7 @@ impl LocalCluster {
             dev,
             _folder: folder,
             cold_start: Duration::ZERO,
+            warm_up: WarmUp::default(),
         };
         for server in &own.servers {
             let knows = |line: &str| line == "leads" || line.starts_with("follows");
@@ -146,6 +149,15 @@ impl LocalCluster {
         Ok(slots)
     }
 
+    /// Whether the default warm-up is over. Ask only while the servers are under load.
+    pub(super) fn is_warm(&self) -> Result<bool, Exit> {
+        let mut shortest_log = u64::MAX;
+        for server in &self.servers {
+            shortest_log = shortest_log.min(server.counters()?.log_bytes());
+        }
+        Ok(self.warm_up.is_over(clock::now(), shortest_log))
+    }
+
     /// What all servers together have used so far.
     pub(super) fn usage(&self) -> Result<ResourceUsage, Exit> {
         let add = |total: ResourceUsage, server: &ServerProcess| Ok(total.plus(&server.usage()?));
@@ -202,15 +214,15 @@ impl ServerProcess {
         kill_process(Pid::from_child(&self.process.0), signal).map_err(Exit::system)
     }
 
-    fn usage(&self) -> Result<ResourceUsage, Exit> {
+    fn counters(&self) -> Result<Counters, Exit> {
         if let Some(mut stdin) = self.process.0.stdin.as_ref() {
             stdin.write_all(b"counters\n")?;
         }
-        let syncs = self.hear(|line| {
-            let rest = line.strip_prefix("counters syncs ")?;
-            rest.split(' ').next()?.parse().ok()
-        })?;
-        Ok(ResourceUsage::of(self.process.0.id(), syncs)?)
+        self.hear(Counters::parse)
+    }
+
+    fn usage(&self) -> Result<ResourceUsage, Exit> {
+        Ok(ResourceUsage::of(self.process.0.id(), &self.counters()?)?)
     }
 }
 
