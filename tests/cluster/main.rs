@@ -6,6 +6,7 @@ mod attached;
 mod backlog;
 mod backup;
 mod certificates;
+mod compared;
 mod controller;
 mod crowd;
 mod cut;

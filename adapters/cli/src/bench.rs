@@ -4,12 +4,16 @@
 //! servers, on loopback with files on this disk. Their processes end with this one.
 
 mod catchup;
+mod compare;
 mod crowd;
 mod etcd;
 mod failover;
+mod foreign;
+mod grpc;
 mod http;
 mod native;
 mod own;
+mod redis;
 mod report;
 mod tls;
 mod turns;
@@ -19,7 +23,7 @@ mod warm_up;
 use crate::access;
 use crate::args::endpoint;
 use crate::exit::{Code, Exit};
-use clap::Args;
+use clap::{ArgGroup, Args};
 use own::LocalCluster;
 use report::{RunReport, Samples};
 use std::io;
@@ -43,6 +47,15 @@ struct Target {
     api_key: ApiKey,
 }
 
+/// Servers that the bench has started.
+trait Servers {
+    fn target(&self, speaks: Speaks) -> Target;
+    /// Whether the default warm-up is over. Ask only while the servers are under load.
+    fn is_warm(&self) -> Result<bool, Exit>;
+    /// What all servers together have used so far.
+    fn usage(&self) -> Result<ResourceUsage, Exit>;
+}
+
 /// The phases of a run: before counting, while counting, and at the end, when the clients stop.
 const WARM: u8 = 0;
 const COUNT: u8 = 1;
@@ -62,6 +75,10 @@ struct Progress {
 
 /// The arguments of `bench`.
 #[derive(Debug, Args)]
+#[command(group = ArgGroup::new("compared")
+    .args(["against", "against_http", "etcd", "redis"])
+    .multiple(true)
+    .conflicts_with_all(["endpoints", "tls", "failover", "catch_up", "waiters", "listeners"]))]
 pub(crate) struct Bench {
     /// Number of servers to start on loopback, each in its own process.
     #[arg(long, value_name = "N", default_value_t = 3,
@@ -74,7 +91,7 @@ pub(crate) struct Bench {
     #[arg(long, value_name = "N", default_value_t = 64,
           value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub(crate) clients: u32,
-    /// Duration of the measurement. It lasts until at least one cycle is complete.
+    /// Duration of the measurement, or of each turn of a comparison. It lasts until at least one cycle is complete.
     #[arg(long, value_name = "SECONDS", default_value_t = 5.0, value_parser = seconds)]
     pub(crate) seconds: f64,
     /// Duration of the warm-up before it. By default 1 s, and for new servers of Tenure up to 30 s more, until the
@@ -84,14 +101,14 @@ pub(crate) struct Bench {
     /// Let all clients take the same lock. By default each has its own.
     #[arg(long)]
     pub(crate) contend: bool,
-    /// Use the native protocol, with a session for each client. This is the default.
+    /// Use the native protocol, with a session for each client. This is the default, except with --etcd.
     #[arg(long, conflicts_with = "http")]
     pub(crate) native: bool,
     /// Use HTTP.
     #[arg(long)]
     pub(crate) http: bool,
     /// Compare servers with and without TLS, and measure the handshake.
-    #[arg(long, conflicts_with_all = ["endpoints", "failover", "catch_up", "waiters", "listeners", "etcd"])]
+    #[arg(long, conflicts_with_all = ["endpoints", "failover", "catch_up", "waiters", "listeners"])]
     pub(crate) tls: bool,
     /// Measure failover instead: kill the leader this many times, and stop it as often. Prints the time until a client
     /// of another server has its next lock.
@@ -109,10 +126,23 @@ pub(crate) struct Bench {
     /// As --waiters, with clients that receive the events of the lock as server-sent events.
     #[arg(long, value_name = "N", default_value_t = 0, conflicts_with_all = ["endpoints", "failover", "catch_up"])]
     pub(crate) listeners: usize,
-    /// Compare with as many servers of etcd, over HTTP: the path of the etcd program.
-    #[arg(long, value_name = "PROGRAM",
-          conflicts_with_all = ["endpoints", "native", "contend", "failover", "catch_up", "waiters", "listeners"])]
+    /// Compare with as many servers of another build: the path of its tenure program.
+    #[arg(long, value_name = "PROGRAM")]
+    pub(crate) against: Option<PathBuf>,
+    /// Compare the native protocol with HTTP, at the same servers.
+    #[arg(long, conflicts_with = "http")]
+    pub(crate) against_http: bool,
+    /// Compare with as many servers of etcd: the path of the etcd program. Both get HTTP; with --native or
+    /// --against-http, etcd gets gRPC.
+    #[arg(long, value_name = "PROGRAM")]
     pub(crate) etcd: Option<PathBuf>,
+    /// Compare with one server of Redis that syncs each write: the path of the redis-server program.
+    #[arg(long, value_name = "PROGRAM", conflicts_with = "contend")]
+    pub(crate) redis: Option<PathBuf>,
+    /// Number of turns that each side of a comparison gets.
+    #[arg(long, value_name = "N", default_value_t = 5,
+          value_parser = clap::value_parser!(u16).range(1..=1000))]
+    pub(crate) rounds: u16,
     /// Print the result as one line of JSON.
     #[arg(long)]
     pub(crate) json: bool,
@@ -156,8 +186,8 @@ async fn measured(bench: &Bench) -> Result<Box<dyn BenchResult>, Exit> {
         Box::new(catchup::measure(bench).await?)
     } else if bench.waiters + bench.listeners > 0 {
         Box::new(crowd::measure(bench).await?)
-    } else if let Some(program) = &bench.etcd {
-        Box::new(etcd::measure(bench, program).await?)
+    } else if compare::is_asked_for(bench) {
+        Box::new(compare::measure(bench).await?)
     } else if bench.tls {
         Box::new(tls::measure(bench).await?)
     } else {
@@ -199,23 +229,17 @@ struct Measurement {
 }
 
 /// Runs the clients against servers of this bench.
-async fn count(bench: &Bench, speaks: Speaks, own: &LocalCluster) -> Result<Measurement, Exit> {
-    let target = Target {
-        speaks,
-        endpoints: own.endpoints(speaks),
-        dialer: own.dialer.clone(),
-        api_key: ApiKey::default(),
-    };
-    count_at(bench, target, Some(own)).await
+async fn count(bench: &Bench, speaks: Speaks, own: &dyn Servers) -> Result<Measurement, Exit> {
+    count_at(bench, own.target(speaks), Some(own)).await
 }
 
 /// Runs the clients. What the servers use is measured only if they are those of this bench.
 async fn count_at(
     bench: &Bench,
     target: Target,
-    own: Option<&LocalCluster>,
+    own: Option<&dyn Servers>,
 ) -> Result<Measurement, Exit> {
-    let usage = || own.map_or(Ok(ResourceUsage::default()), LocalCluster::usage);
+    let usage = || own.map_or(Ok(ResourceUsage::default()), Servers::usage);
     let target = Arc::new(target);
     let progress = Arc::new(Progress {
         phase: AtomicU8::new(WARM),
@@ -240,7 +264,7 @@ async fn count_at(
         error.flatten().map_or(Ok(()), Err)
     };
     run_for(bench.warm_up.unwrap_or(WARM_UP_SECONDS)).await?;
-    while bench.warm_up.is_none() && !own.map_or(Ok(true), LocalCluster::is_warm)? {
+    while bench.warm_up.is_none() && !own.map_or(Ok(true), Servers::is_warm)? {
         run_for(WARM_UP_SECONDS).await?;
     }
     let before = usage()?;
@@ -269,12 +293,20 @@ enum Speaks {
     Native,
     Http,
     /// HTTP, as the gateway of etcd speaks it.
-    Etcd,
+    EtcdGateway,
+    EtcdGrpc,
+    Redis,
 }
 
 impl Speaks {
     const fn of(bench: &Bench) -> Self {
-        if bench.http { Self::Http } else { Self::Native }
+        // `--etcd` implies HTTP, unless `--native` is given.
+        let is_implied = bench.etcd.is_some() && !bench.native && !bench.against_http;
+        if bench.http || is_implied {
+            Self::Http
+        } else {
+            Self::Native
+        }
     }
 }
 
@@ -282,7 +314,9 @@ impl Speaks {
 enum BenchClient {
     Native(Box<native::NativeClient>),
     Http(http::HttpClient),
-    Etcd(etcd::EtcdClient),
+    EtcdGateway(etcd::GatewayClient),
+    EtcdGrpc(etcd::GrpcClient),
+    Redis(redis::RedisClient),
 }
 
 impl BenchClient {
@@ -294,7 +328,9 @@ impl BenchClient {
                 Self::Native(native::NativeClient::connect_by(by, at, key).await?.into())
             }
             Speaks::Http => Self::Http(http::HttpClient::connect(by, at, key, number).await?),
-            Speaks::Etcd => Self::Etcd(etcd::EtcdClient::connect(at, number).await?),
+            Speaks::EtcdGateway => Self::EtcdGateway(etcd::GatewayClient::connect(at, key).await?),
+            Speaks::EtcdGrpc => Self::EtcdGrpc(etcd::GrpcClient::connect(at, key).await?),
+            Speaks::Redis => Self::Redis(redis::RedisClient::connect(at, key, number).await?),
         })
     }
 
@@ -303,7 +339,9 @@ impl BenchClient {
         match self {
             Self::Native(client) => client.cycle().await,
             Self::Http(client) => client.cycle().await,
-            Self::Etcd(client) => client.cycle().await,
+            Self::EtcdGateway(client) => client.cycle().await,
+            Self::EtcdGrpc(client) => client.cycle().await,
+            Self::Redis(client) => client.cycle().await,
         }
     }
 }

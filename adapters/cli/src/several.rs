@@ -18,6 +18,8 @@ use tenure_rt::{block_on, clock, select};
 use tenure_server::notify::{NOTIFY_SOCKET, Notifier, Reporter};
 use tenure_server::{Settings, key};
 
+/// The running program, even if its file has been replaced.
+pub(crate) const THIS_PROGRAM: &str = "/proc/self/exe";
 /// The name of the file with the shared token key.
 const KEY_FILE: &str = "token.key";
 /// How long the servers may take to stop.
@@ -54,7 +56,12 @@ impl DevServers {
     /// The command that runs one of the servers. It reports on standard output, and stops when
     /// standard input ends.
     pub(crate) fn command(&self, member: u16) -> Command {
-        let mut command = Command::new("/proc/self/exe");
+        self.command_of(Path::new(THIS_PROGRAM), member)
+    }
+
+    /// Like [`DevServers::command`], with any build of Tenure.
+    pub(crate) fn command_of(&self, program: &Path, member: u16) -> Command {
+        let mut command = Command::new(program);
         command
             .args(["serve", "--dev", "--attached"])
             .args(["--servers", &self.count.to_string()])

@@ -4,8 +4,8 @@
 
 use super::http::HttpConnection;
 use super::own::{LocalCluster, PATIENCE};
-use super::turns::{Comparison, ROUNDS};
-use super::{Bench, Speaks, count, no_service};
+use super::turns::Comparison;
+use super::{Bench, Servers as _, Speaks, count, no_service};
 use crate::exit::Exit;
 use std::io;
 use std::net::SocketAddr;
@@ -35,7 +35,7 @@ pub(super) async fn measure(bench: &Bench) -> Result<Comparison, Exit> {
     let take = request("POST", &format!("/v1/locks/{LOCK}?ttl=none"), at);
     holder.ask(&[&take]).await.map_err(no_service)?;
     let (mut rounds, mut first) = (Vec::new(), None);
-    for _ in 0..ROUNDS {
+    for _ in 0..bench.rounds {
         let alone = count(bench, Speaks::of(bench), &own).await?;
         let before = own.usage()?.rss_bytes;
         let wait = |number| format!("/v1/locks/{LOCK}?holder=waiter-{number}&wait=1h");
@@ -53,12 +53,12 @@ pub(super) async fn measure(bench: &Bench) -> Result<Comparison, Exit> {
         let beside = count(bench, Speaks::of(bench), &own).await?;
         drop((waiting, listening));
         all_wait(0, at).await?;
-        rounds.push([alone, beside]);
+        rounds.push(vec![alone, beside]);
     }
     let (a_waiter, a_listener) = first.unwrap_or_default();
     Ok(Comparison {
         clients: bench.clients,
-        sides: ["alone", "beside the crowd"],
+        sides: vec!["alone", "beside the crowd"],
         rounds,
         beside: vec![
             ("waiters", waiters as u64),

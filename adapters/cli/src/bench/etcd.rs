@@ -1,126 +1,98 @@
-//! `tenure bench --etcd PROGRAM`: runs the same cycles in turn with Tenure and with as many servers
-//! of etcd, through the JSON gateway of etcd.
+//! Servers of etcd, and clients of its lock service. Each client has a lease, like those of etcd
+//! itself.
 
+use super::foreign::ForeignCluster;
+use super::grpc::{GrpcConnection, bytes_field, number_field, value_of};
 use super::http::{HttpConnection, text_of};
-use super::own::{ChildGuard, LocalCluster, PATIENCE, TempFolder, free_ports};
-use super::turns::{Comparison, ROUNDS};
-use super::{Bench, Speaks, Target, count, count_at, no_service};
-use crate::exit::{Code, Exit};
+use super::{Bench, Speaks};
+use crate::exit::Exit;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::Path;
-use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::process::Command;
 use tenure_core::time::HostTime;
-use tenure_core::token::ApiKey;
 use tenure_rt::clock;
-use tenure_rt::net::Dialer;
 
-/// The length of a key, in characters of base64 with six bits each. Such a key needs neither
-/// escaping nor a base64 library.
-const KEY_LETTERS: usize = 8;
+/// The gateway takes names in base64. The bench's names have only letters of that alphabet, so
+/// padded to this length they need no encoding.
+const NAME_LETTERS: usize = 12;
+/// Longer than any run.
+const LEASE_SECONDS: u64 = 3600;
 
-/// Running etcd servers. Dropping this ends them and removes their files.
-struct EtcdCluster {
-    processes: Vec<ChildGuard>,
-    folder: TempFolder,
-    endpoints: Vec<SocketAddr>,
+pub(super) async fn start(
+    bench: &Bench,
+    program: &Path,
+    speaks: Speaks,
+) -> Result<ForeignCluster, Exit> {
+    let mut cluster = ForeignCluster::prepare(bench, "etcd", program, bench.servers)?;
+    let all: Vec<String> = (0..bench.servers)
+        .map(|server| format!("e{server}=http://{}", cluster.peer_address(server)))
+        .collect();
+    for server in 0..bench.servers {
+        let (client, peer) = (cluster.client_address(server), cluster.peer_address(server));
+        let mut command = Command::new(program);
+        command
+            .args(["--name", &format!("e{server}")])
+            .arg("--data-dir")
+            .arg(cluster.folder().join(server.to_string()))
+            .args(["--listen-client-urls", &format!("http://{client}")])
+            .args(["--advertise-client-urls", &format!("http://{client}")])
+            .args(["--listen-peer-urls", &format!("http://{peer}")])
+            .args(["--initial-advertise-peer-urls", &format!("http://{peer}")])
+            .args(["--initial-cluster", &all.join(",")])
+            .args(["--logger", "zap", "--log-level", "error"]);
+        cluster.spawn(&mut command)?;
+    }
+    cluster.wait_until_serving(speaks).await?;
+    Ok(cluster)
 }
 
-pub(super) async fn measure(bench: &Bench, program: &Path) -> Result<Comparison, Exit> {
-    let own = LocalCluster::start(bench).await?;
-    let etcd = EtcdCluster::start(bench, program).await?;
-    let mut rounds = Vec::new();
-    for _ in 0..ROUNDS {
-        let ours = count(bench, Speaks::Http, &own).await?;
-        let target = Target {
-            speaks: Speaks::Etcd,
-            endpoints: etcd.endpoints.clone(),
-            dialer: Dialer::PLAIN,
-            api_key: ApiKey::default(),
-        };
-        rounds.push([ours, count_at(bench, target, None).await?]);
-    }
-    Ok(Comparison {
-        clients: bench.clients,
-        sides: ["tenure", "etcd"],
-        rounds,
-        beside: Vec::new(),
-    })
+/// A client of the native protocol of etcd. The numbers of the fields are those in its `rpc.proto`
+/// and `v3lock.proto`.
+pub(super) struct GrpcClient {
+    conn: GrpcConnection,
+    lock_request: Vec<u8>,
 }
 
-impl EtcdCluster {
-    async fn start(bench: &Bench, program: &Path) -> Result<Self, Exit> {
-        let name = format!("etcd-bench-{}", std::process::id());
-        let folder = TempFolder(bench.data.join(name));
-        let no_ports = || Exit::system("no free ports for etcd");
-        let port = free_ports(bench.servers).ok_or_else(no_ports)?;
-        let at = |server: u16, kind: u16| {
-            SocketAddr::from((Ipv4Addr::LOCALHOST, port + 10 * server + kind))
-        };
-        let all: Vec<String> = (0..bench.servers)
-            .map(|server| format!("e{server}=http://{}", at(server, 1)))
-            .collect();
-        let mut cluster = Self {
-            processes: Vec::new(),
-            endpoints: (0..bench.servers).map(|server| at(server, 0)).collect(),
-            folder,
-        };
-        for server in 0..bench.servers {
-            let (client, peer) = (at(server, 0), at(server, 1));
-            let child = Command::new(program)
-                .args(["--name", &format!("e{server}")])
-                .arg("--data-dir")
-                .arg(cluster.folder.0.join(server.to_string()))
-                .args(["--listen-client-urls", &format!("http://{client}")])
-                .args(["--advertise-client-urls", &format!("http://{client}")])
-                .args(["--listen-peer-urls", &format!("http://{peer}")])
-                .args(["--initial-advertise-peer-urls", &format!("http://{peer}")])
-                .args(["--initial-cluster", &all.join(",")])
-                .args(["--logger", "zap", "--log-level", "error"])
-                .stdin(Stdio::null())
-                .stdout(Stdio::null())
-                .spawn();
-            let about = Exit::about(Code::Config, format!("--etcd {}", program.display()));
-            cluster.processes.push(ChildGuard(child.map_err(about)?));
-        }
-        cluster.serves().await?;
-        Ok(cluster)
+impl GrpcClient {
+    pub(super) async fn connect(endpoint: SocketAddr, name: &str) -> io::Result<Self> {
+        let mut conn = GrpcConnection::connect(endpoint).await?;
+        let ttl = number_field(1, LEASE_SECONDS);
+        let granted = conn.call("/etcdserverpb.Lease/LeaseGrant", &ttl).await?;
+        let (lease, _) = value_of(&granted, 2)?;
+        let lock_request = [bytes_field(1, name.as_bytes()), number_field(2, lease)].concat();
+        Ok(Self { conn, lock_request })
     }
 
-    /// Waits until each server grants a lock.
-    async fn serves(&self) -> Result<(), Exit> {
-        let until = clock::now().plus(PATIENCE);
-        for endpoint in &self.endpoints {
-            loop {
-                let first = async { EtcdClient::connect(*endpoint, 0).await?.cycle().await };
-                match first.await {
-                    Ok(_) => break,
-                    Err(error) if clock::now() >= until => return Err(no_service(error)),
-                    Err(_) => clock::sleep(Duration::from_millis(50)).await,
-                }
-            }
-        }
-        Ok(())
+    /// Takes and releases the client's lock. Returns the time at which it held the lock.
+    pub(super) async fn cycle(&mut self) -> io::Result<HostTime> {
+        let Self { conn, lock_request } = self;
+        let locked = conn.call("/v3lockpb.Lock/Lock", lock_request).await?;
+        let held = clock::now();
+        let (_, key) = value_of(&locked, 2)?;
+        conn.call("/v3lockpb.Lock/Unlock", &bytes_field(1, key))
+            .await?;
+        Ok(held)
     }
 }
 
-/// A client with a lease, like the clients of etcd itself.
-pub(super) struct EtcdClient {
+/// A client of the JSON gateway of etcd.
+pub(super) struct GatewayClient {
     conn: HttpConnection,
     host: String,
     /// The name of the lock and the lease, as JSON.
     wanted: String,
 }
 
-impl EtcdClient {
-    pub(super) async fn connect(endpoint: SocketAddr, number: u32) -> io::Result<Self> {
+impl GatewayClient {
+    pub(super) async fn connect(endpoint: SocketAddr, name: &str) -> io::Result<Self> {
         let (mut conn, host) = (
             HttpConnection::connect(endpoint).await?,
             endpoint.to_string(),
         );
-        let granted = post(&mut conn, &host, "/v3/lease/grant", r#"{"TTL":3600}"#).await?;
-        let (lease, name) = (text_of(&granted, "ID")?, format!("{number:0KEY_LETTERS$}"));
+        let ttl = format!(r#"{{"TTL":{LEASE_SECONDS}}}"#);
+        let granted = post(&mut conn, &host, "/v3/lease/grant", &ttl).await?;
+        let (lease, name) = (text_of(&granted, "ID")?, format!("{name:0>NAME_LETTERS$}"));
         let wanted = format!(r#"{{"name":"{name}","lease":"{lease}"}}"#);
         Ok(Self { conn, host, wanted })
     }

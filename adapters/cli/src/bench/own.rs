@@ -3,14 +3,14 @@
 use super::native::NativeClient;
 use super::usage::{Counters, ResourceUsage};
 use super::warm_up::WarmUp;
-use super::{Bench, Speaks};
+use super::{Bench, Servers, Speaks, Target};
 use crate::exit::{Code, Exit};
-use crate::several::{DevServers, make_shared_key};
+use crate::several::{DevServers, THIS_PROGRAM, make_shared_key};
 use rustix::process::{Pid, Signal, kill_process};
 use std::cell::Cell;
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Child;
 use std::sync::mpsc;
 use std::time::Duration;
@@ -25,6 +25,7 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(20);
 /// Running servers. Dropping this ends them and removes their files.
 pub(super) struct LocalCluster {
     pub(super) servers: Vec<ServerProcess>,
+    program: PathBuf,
     dev: DevServers,
     _folder: TempFolder,
     /// How clients connect to the servers.
@@ -50,7 +51,19 @@ pub(super) struct TempFolder(pub(super) PathBuf);
 
 impl LocalCluster {
     pub(super) async fn start(bench: &Bench) -> Result<Self, Exit> {
-        Self::start_as(bench, false).await
+        Self::start_as(bench, "bench", THIS_PROGRAM.as_ref(), false).await
+    }
+
+    pub(super) async fn start_with_tls(bench: &Bench) -> Result<Self, Exit> {
+        Self::start_as(bench, "bench-tls", THIS_PROGRAM.as_ref(), true).await
+    }
+
+    /// Starts servers of another build of Tenure.
+    pub(super) async fn start_other(bench: &Bench, program: &Path) -> Result<Self, Exit> {
+        let started = Self::start_as(bench, "bench-other", program, false).await;
+        started.map_err(|exit| {
+            Exit::about(Code::Config, format!("--against {}", program.display()))(exit.message)
+        })
     }
 
     /// Starts servers for the measurement of `option`, in which one of them fails.
@@ -62,9 +75,7 @@ impl LocalCluster {
         Self::start(bench).await
     }
 
-    /// Starts servers with or without TLS.
-    pub(super) async fn start_as(bench: &Bench, tls: bool) -> Result<Self, Exit> {
-        let name = if tls { "bench-tls" } else { "bench" };
+    async fn start_as(bench: &Bench, name: &str, program: &Path, tls: bool) -> Result<Self, Exit> {
         let name = format!("tenure-{name}-{}", std::process::id());
         let folder = TempFolder(bench.data.join(name));
         make_shared_key(&folder.0)?;
@@ -80,10 +91,11 @@ impl LocalCluster {
             false => Dialer::PLAIN,
         };
         let begin = clock::now();
-        let servers = (1..=dev.count).map(|member| ServerProcess::start(&dev, member));
+        let servers = (1..=dev.count).map(|member| ServerProcess::start(program, &dev, member));
         let mut own = Self {
             dialer,
             servers: servers.collect::<io::Result<_>>()?,
+            program: program.to_owned(),
             dev,
             _folder: folder,
             cold_start: Duration::ZERO,
@@ -112,7 +124,7 @@ impl LocalCluster {
             let member = self.dev.settings(member).member;
             let address = match speaks {
                 Speaks::Native => member.client,
-                Speaks::Http | Speaks::Etcd => member.http,
+                _ => member.http,
             };
             address.parse().expect("development servers have numbers")
         });
@@ -133,7 +145,8 @@ impl LocalCluster {
 
     /// Starts a killed server again. Does not wait for it.
     pub(super) fn restart(&mut self, place: usize) -> Result<(), Exit> {
-        self.servers[place] = ServerProcess::start(&self.dev, self.servers[place].member)?;
+        let member = self.servers[place].member;
+        self.servers[place] = ServerProcess::start(&self.program, &self.dev, member)?;
         Ok(())
     }
 
@@ -148,9 +161,19 @@ impl LocalCluster {
         }
         Ok(slots)
     }
+}
 
-    /// Whether the default warm-up is over. Ask only while the servers are under load.
-    pub(super) fn is_warm(&self) -> Result<bool, Exit> {
+impl Servers for LocalCluster {
+    fn target(&self, speaks: Speaks) -> Target {
+        Target {
+            speaks,
+            endpoints: self.endpoints(speaks),
+            dialer: self.dialer.clone(),
+            api_key: ApiKey::default(),
+        }
+    }
+
+    fn is_warm(&self) -> Result<bool, Exit> {
         let mut shortest_log = u64::MAX;
         for server in &self.servers {
             shortest_log = shortest_log.min(server.counters()?.log_bytes());
@@ -158,16 +181,15 @@ impl LocalCluster {
         Ok(self.warm_up.is_over(clock::now(), shortest_log))
     }
 
-    /// What all servers together have used so far.
-    pub(super) fn usage(&self) -> Result<ResourceUsage, Exit> {
+    fn usage(&self) -> Result<ResourceUsage, Exit> {
         let add = |total: ResourceUsage, server: &ServerProcess| Ok(total.plus(&server.usage()?));
         self.servers.iter().try_fold(ResourceUsage::default(), add)
     }
 }
 
 impl ServerProcess {
-    fn start(dev: &DevServers, member: u16) -> io::Result<Self> {
-        let mut child = dev.command(member).spawn()?;
+    fn start(program: &Path, dev: &DevServers, member: u16) -> io::Result<Self> {
+        let mut child = dev.command_of(program, member).spawn()?;
         let stdout = BufReader::new(child.stdout.take().expect("standard output is a pipe"));
         let (tell, said) = mpsc::sync_channel(1024);
         let mut lines = stdout.lines().map_while(Result::ok);

@@ -2,8 +2,8 @@
 //! that do not, and measures the cost of a handshake.
 
 use super::own::LocalCluster;
-use super::turns::{Comparison, ROUNDS};
-use super::{Bench, Measurement, Speaks, count, no_service};
+use super::turns::{Comparison, take_turns};
+use super::{Bench, Measurement, Servers as _, Speaks, no_service};
 use crate::exit::Exit;
 
 /// How many handshakes are measured for each second that is counted.
@@ -11,29 +11,27 @@ const HANDSHAKES_A_SECOND: f64 = 200.0;
 
 pub(super) async fn measure(bench: &Bench) -> Result<Comparison, Exit> {
     let plain = LocalCluster::start(bench).await?;
-    let own = LocalCluster::start_as(bench, true).await?;
+    let own = LocalCluster::start_with_tls(bench).await?;
     let speaks = Speaks::of(bench);
-    let mut rounds = Vec::new();
-    for _ in 0..ROUNDS {
-        let without = count(bench, speaks, &plain).await?;
-        rounds.push([without, count(bench, speaks, &own).await?]);
-    }
+    let turns = take_turns(bench, &[("no TLS", speaks, &plain), ("TLS", speaks, &own)]).await?;
     let [without, with] = [0, 1].map(|side| {
-        let mut all: Vec<u64> = rounds.iter().map(|round| cpu_ns(&round[side])).collect();
+        let mut all: Vec<u64> = turns
+            .rounds
+            .iter()
+            .map(|round| cpu_ns(&round[side]))
+            .collect();
         all.sort_unstable();
-        all[ROUNDS / 2]
+        all[all.len() / 2]
     });
     let handshake = handshake_ns(&own, bench.seconds).await?;
     Ok(Comparison {
-        clients: bench.clients,
-        sides: ["no TLS", "TLS"],
-        rounds,
         beside: vec![
             ("cpu_ns_a_cycle", without),
             ("cpu_ns_a_cycle_tls", with),
             ("cpu_percent", 100 * with / without.max(1)),
             ("cpu_ns_a_handshake", handshake),
         ],
+        ..turns
     })
 }
 

@@ -1,6 +1,6 @@
 //! `tenure bench` measures servers that it starts itself.
 
-use crate::run::output;
+use crate::run::{assert_fails, output};
 use serde_json::Value;
 
 /// The result of a bench with one server and one client, which counts for so many seconds.
@@ -28,13 +28,28 @@ fn each_mode_gives_figures_however_short_its_time() {
         let measured = measure("0", &[mode]);
         assert!(measured["cycles"].as_u64() > Some(0), "{mode}: {measured}");
     }
-    for mode in ["--tls", "--waiters=1"] {
+    let against = concat!("--against=", env!("CARGO_BIN_EXE_tenure"));
+    for mode in ["--tls", "--waiters=1", "--against-http", against] {
         let measured = measure("0", &[mode]);
-        for figure in ["cycles_per_s", "p50_ms", "p99_ms"] {
+        for figure in ["cycles_per_s", "p50_ms", "p99_ms", "cpu_us"] {
             let ratio = measured[figure]["ratio"].as_f64();
             assert!(ratio.is_some(), "{mode}: {measured}");
         }
     }
+    a_program_that_is_no_server_is_named();
+}
+
+fn a_program_that_is_no_server_is_named() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let data = folder.path().to_str().expect("it is text");
+    for option in ["--against", "--etcd", "--redis"] {
+        for program in ["/no/such/program", "/bin/false"] {
+            let ended = output(&["bench", "--servers=1", "--data", data, option, program]);
+            assert_fails(&ended, 78, &[&format!("{option} {program}: ")]);
+        }
+    }
+    let left = std::fs::read_dir(&folder).expect("it is a folder");
+    assert_eq!(left.count(), 0);
 }
 
 #[test]
