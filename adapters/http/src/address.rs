@@ -1,24 +1,11 @@
 //! The addresses of requests: their escapes, and the zones in them.
 
-use crate::credentials::principal;
 use crate::fields::unescape;
-use crate::problem::{Answered, Problem};
-use axum::extract::{Request, State};
-use axum::middleware::Next;
+use crate::problem::Problem;
+use crate::request::{Head, InZone};
 use std::borrow::Cow;
-use std::sync::Arc;
 use tenure_core::config::Principal;
-use tenure_core::ids::ZoneId;
 use tenure_host::Published;
-
-/// The zone that the address of a request names.
-#[derive(Clone)]
-pub(crate) enum InZone {
-    /// An existing zone.
-    Known(ZoneId),
-    /// A zone that does not exist. The node decides what the client may learn about that.
-    Unknown(Arc<str>),
-}
 
 /// A part of an address, without its escapes.
 pub(crate) fn decoded(part: &str) -> Result<String, Problem> {
@@ -43,14 +30,10 @@ fn split(path: &str) -> Option<(&str, String)> {
     is_split.then(|| (name, format!("/v1/{rest}")))
 }
 
-/// Serves `/v1/zones/{zone}/locks/…` like `/v1/locks/…`, in another zone.
-pub(crate) async fn enter(
-    State(config): State<Published>,
-    mut request: Request,
-    next: Next,
-) -> Answered {
-    let Some((name, mut address)) = split(request.uri().path()) else {
-        return Ok(next.run(request).await);
+/// Turns a request for `/v1/zones/{zone}/locks/…` into one for `/v1/locks/…`, in another zone.
+pub(crate) fn enter_zone(config: &Published, head: &mut Head) -> Result<(), Problem> {
+    let Some((name, mut address)) = split(head.parts.uri.path()) else {
+        return Ok(());
     };
     if !is_of_zone(&address) {
         let detail = "a zone has only locks, tickets, events, sessions, limits and queues";
@@ -60,17 +43,17 @@ pub(crate) async fn enter(
     let zone = config.now().shared().zone_named(&name);
     let zone = match zone {
         Some(zone) => InZone::Known(zone),
-        None if principal(request.headers(), request.extensions()) == Principal::Local => {
+        None if head.principal == Principal::Local => {
             return Err(Problem::unknown_zone(&name));
         }
-        None => InZone::Unknown(name.into()),
+        None => InZone::Unknown(name),
     };
-    if let Some(query) = request.uri().query() {
+    if let Some(query) = head.parts.uri.query() {
         address = format!("{address}?{query}");
     }
     let address = address.parse();
-    *request.uri_mut() =
+    head.parts.uri =
         address.map_err(|_| Problem::bad_value("path", "it is not a valid address"))?;
-    request.extensions_mut().insert(zone);
-    Ok(next.run(request).await)
+    head.zone = Some(zone);
+    Ok(())
 }

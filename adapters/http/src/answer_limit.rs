@@ -5,11 +5,11 @@
 //! built again when room is reserved for it. So a search or a wait takes no room, and slow readers
 //! hold up neither small answers nor the node.
 
+use crate::body::Response;
 use crate::pages::EventText;
 use crate::problem::Problem;
 use crate::unsent::{guarded_body, guarded_bytes};
-use axum::body::HttpBody;
-use axum::response::Response;
+use hyper::body::Body as _;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;

@@ -1,12 +1,12 @@
 //! Turns the node's replies about locks into documents.
 
+use crate::body::Response;
 use crate::cursor::{Cursors, LastLock};
 use crate::document::{
     BlockerBody, JSON, ModeBody, document, documents, lossy, nonzero, ok, tagged, texts,
 };
 use crate::keys::to_hex;
-use axum::http::{HeaderName, HeaderValue, StatusCode};
-use axum::response::Response;
+use http::{HeaderName, HeaderValue, StatusCode};
 use std::borrow::Cow;
 use tenure_core::ids::{Fence, SessionId, Slot, TicketId, Version};
 use tenure_core::machine::answer::Grant;

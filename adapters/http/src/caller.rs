@@ -4,7 +4,7 @@
 use crate::context::{Context, unexpected};
 use crate::problem::{Problem, refuse_if};
 use crate::request::{only, single};
-use axum::http::HeaderMap;
+use http::HeaderMap;
 use sha2::{Digest, Sha256};
 use tenure_core::config::Principal;
 use tenure_core::ids::{ChangeId, Fence, RequestId, RequestSeq, SessionId};

@@ -1,9 +1,9 @@
 //! Reads and changes the shared configuration.
 
+use crate::body::Response;
 use crate::context::{Context, refused, unexpected};
 use crate::document::{documents, ok, tagged};
 use crate::problem::{Answered, Problem, refuse_if};
-use axum::response::Response;
 use serde::Serialize;
 use tenure_core::config::{Change, ConfigVersion, Shared};
 use tenure_core::ids::Slot;

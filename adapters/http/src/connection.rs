@@ -3,24 +3,25 @@
 //! A client selects HTTP/2 by its first bytes, also with TLS. There is no `Upgrade: h2c`, since RFC
 //! 9113 has removed it.
 
+use crate::body::Body;
 use crate::hang_up::{Count, Socket};
+use crate::idle::OpenRequests;
 use crate::page_limit::PageLimit;
-use axum::Router;
+use crate::router::Router;
+use crate::source::Source;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
-use hyper::service::{Service, service_fn};
+use hyper::service::service_fn;
 use hyper::{Method, Request, Version};
 use hyper_util::server::conn::auto;
-use hyper_util::service::TowerToHyperService;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::time::Duration;
 use tenure_rt::http::{Executor, Timer};
 use tenure_rt::net::Stream;
-use tenure_rt::sync::watch;
+use tenure_rt::select;
 use tenure_rt::tls::User;
-use tenure_rt::{clock, select};
 
 /// How long a connection may be idle between two requests, or take to send a head.
 pub(crate) const HEAD_PATIENCE: Duration = Duration::from_secs(60);
@@ -60,11 +61,10 @@ pub(crate) fn protocols() -> auto::Builder<Executor> {
 pub(crate) async fn connection(
     stream: Stream,
     from: SocketAddr,
-    routes: Router,
+    router: Router,
     patience: Duration,
 ) -> bool {
-    let routes = TowerToHyperService::new(routes);
-    let (open, mut seen) = Count::new();
+    let open = OpenRequests::default();
     let (waits, mut waiting) = Count::new();
     let caller = stream.caller().clone();
     if caller.user() == User::Root {
@@ -72,21 +72,17 @@ pub(crate) async fn connection(
         tracing::info!(target: "audit", user = "root", %from, "an operator with the token key connected");
     }
     let page_limit = PageLimit::new();
-    let service = service_fn(move |mut request: Request<Incoming>| {
-        request.extensions_mut().insert(from.ip());
-        request.extensions_mut().insert(caller.clone());
-        // With HTTP/2 hyper always continues to read.
-        if request.version() < Version::HTTP_2 {
-            request.extensions_mut().insert(waits.clone());
-        }
+    let service = service_fn(|request: Request<Incoming>| {
+        let is_http2 = request.version() >= Version::HTTP_2;
         // A claim that searches for its locks must not keep a place while it waits.
-        let is_limited = request.version() >= Version::HTTP_2 && request.method() == Method::GET;
+        let is_limited = is_http2 && request.method() == Method::GET;
         let permit = is_limited.then(|| page_limit.for_request());
-        if let Some(permit) = &permit {
-            request.extensions_mut().insert(permit.clone());
-        }
+        let source = Source::of(caller.clone(), Some(from.ip()))
+            // With HTTP/2 hyper always continues to read.
+            .counting((!is_http2).then(|| waits.clone()))
+            .limited_by(permit.clone());
+        let (router, request) = (router.clone(), request.map(Body::new));
         let open = open.one_more();
-        let answer = routes.call(request);
         // The request counts as open until the body of its answer is dropped, with this closure.
         let keep_open = move |error| {
             let _open = &open;
@@ -97,7 +93,7 @@ pub(crate) async fn connection(
             None => body,
         };
         async move {
-            let answer = answer.await?.map(keep_place);
+            let answer = router.serve(request, source).await.map(keep_place);
             Ok::<_, Infallible>(answer.map(|body| body.map_err(keep_open)))
         }
     });
@@ -120,21 +116,8 @@ pub(crate) async fn connection(
                 tracing::debug!(%from, "a client disconnected while it waited for a lock");
                 return true;
             }
-            () = silence(&mut seen, patience) => served.as_mut().graceful_shutdown(),
+            () = open.none_for(patience) => served.as_mut().graceful_shutdown(),
         }
     }
     true
-}
-
-/// Returns when no request has been open for `patience`. Hyper itself has no timeout for the first
-/// bytes, or for the next request of HTTP/2.
-async fn silence(open: &mut watch::Receiver<usize>, patience: Duration) {
-    loop {
-        match clock::timeout(patience, open.changed()).await {
-            None if *open.borrow() == 0 => return,
-            // The connection is about to end.
-            Some(Err(_)) => std::future::pending().await,
-            None | Some(Ok(())) => {}
-        }
-    }
 }

@@ -1,30 +1,30 @@
 //! What the handlers share: the state of this server, and the context of each request.
 
-use crate::address::{InZone, decoded};
+use crate::address::decoded;
 use crate::answer_limit::AnswerLimit;
 use crate::ask::escaped;
-use crate::credentials::{on_behalf_of, principal, proved_user};
+use crate::credentials::on_behalf_of;
 use crate::cursor::Cursors;
 use crate::explain;
 use crate::gateway::{Call, Gateway, NoAnswer};
-use crate::hang_up::{Count, CountGuard};
+use crate::hang_up::CountGuard;
 use crate::keyring::Keyrings;
 use crate::keys;
 use crate::metrics::HttpMetrics;
-use crate::page_limit::PagePermit;
 use crate::pages::Pages;
 use crate::params::Params;
 use crate::problem::Problem;
 use crate::pulse::Pulse;
-use crate::request::single;
+use crate::request::{Head, InZone, single};
 use crate::secure::Certificate;
 use crate::serve::SnapshotPath;
 use crate::survey::Survey;
+use crate::trace::TraceIds;
 use crate::turns::Turns;
-use axum::http::HeaderMap;
-use axum::http::request::Parts;
 use bytes::Bytes;
+use http::HeaderMap;
 use std::net::IpAddr;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 use tenure_core::config::{Config, Identity, Principal};
@@ -63,7 +63,8 @@ pub(crate) struct AppState {
     /// The certificates that an operator provided.
     pub(crate) given: Given,
     pub(crate) snapshot_path: SnapshotPath,
-    pub(crate) metrics: Arc<HttpMetrics>,
+    pub(crate) metrics: HttpMetrics,
+    pub(crate) trace_ids: TraceIds,
     pub(crate) survey: Survey,
     /// Pages of events that listeners share.
     pub(crate) pages: Pages,
@@ -80,17 +81,14 @@ pub(crate) struct AppState {
 #[derive(Clone)]
 pub(crate) struct Context {
     state: Arc<AppState>,
-    head: Parts,
-    /// The name in the address, still escaped.
-    name: String,
+    head: Arc<Head>,
+    /// The position of the name in the path.
+    name: Range<usize>,
     /// The lock that the address names.
     key: Option<Key>,
     cursors: Cursors,
-    /// What the client proved about its identity.
-    principal: Principal,
-    zone: ZoneId,
-    /// The name of the zone in the address, if that does not exist.
-    elsewhere: Option<Arc<str>>,
+    /// Whether this server asks for itself, and not for the client.
+    is_itself: bool,
     /// Whether the request is only to be explained.
     explains: bool,
     /// The key and the signature of a claim that is signed.
@@ -104,42 +102,36 @@ pub(crate) struct Context {
 }
 
 impl Context {
-    /// The context of a request with this head and this `name` in its address. The name of a lock
-    /// is checked before all fields, since a misspelled verb looks like a part of it.
+    /// The context of a request with this head, whose path has a name at `name`. The name of a
+    /// lock is checked before all fields, since a misspelled verb looks like a part of it.
     pub(crate) fn new(
         state: Arc<AppState>,
-        mut head: Parts,
-        name: String,
+        mut head: Head,
+        name: Range<usize>,
     ) -> Result<Self, Problem> {
-        let is_lock = head.uri.path().starts_with("/v1/locks/");
-        let key = is_lock.then(|| keys::of_path(&name)).transpose()?;
-        let (zone, elsewhere) = match head.extensions.get() {
-            None => (ZoneId::new(0), None),
-            Some(InZone::Known(zone)) => (*zone, None),
-            Some(InZone::Unknown(name)) => (NO_ZONE, Some(Arc::clone(name))),
-        };
+        let path = head.parts.uri.path();
+        let lock = path.starts_with("/v1/locks/").then(|| &path[name.clone()]);
+        let key = lock.map(keys::of_path).transpose()?;
         Ok(Self {
             arrived: Some(state.gateway.earliest_arrival()),
             state,
             name,
             key,
             cursors: Cursors::default(),
-            principal: principal(&head.headers, &head.extensions),
-            zone,
-            elsewhere,
-            explains: explain::take_flag(&mut head),
+            is_itself: false,
+            explains: explain::take_flag(&mut head.parts),
             claimant: None,
             follows: None,
             is_repeated: false,
-            head,
+            head: Arc::new(head),
         })
     }
 
     /// Reads the fields of the request.
     pub(crate) fn read_fields<P: Params>(&mut self, body: &[u8]) -> Result<Box<P>, Problem> {
-        let fields = P::read(&self.head, body)?;
+        let fields = P::read(&self.head.parts, body)?;
         if P::NAMES.contains(&"cursor") {
-            self.cursors = Cursors::of(self.zone_of_list(), &self.head, body)?;
+            self.cursors = Cursors::of(self.zone_of_list(), &self.head.parts, body)?;
         }
         Ok(fields)
     }
@@ -148,13 +140,13 @@ impl Context {
     /// whether the zone exists. For other clients it is the number, which servers of the first
     /// release accept too.
     fn zone_of_list(&self) -> String {
-        if self.principal == Principal::Local {
-            return self.zone.to_string();
+        if self.principal() == Principal::Local {
+            return self.zone().to_string();
         }
         let config = self.config();
-        let known = config.shared().zones().get(&self.zone);
+        let known = config.shared().zones().get(&self.zone());
         let known = known.map(|zone| zone.name.as_str());
-        let name = self.elsewhere.as_deref().or(known);
+        let name = self.elsewhere().or(known);
         format!("named {}", name.unwrap_or_default())
     }
 
@@ -167,18 +159,23 @@ impl Context {
         self.state.config.now()
     }
 
-    pub(crate) const fn headers(&self) -> &HeaderMap {
-        &self.head.headers
+    pub(crate) fn headers(&self) -> &HeaderMap {
+        &self.head.parts.headers
+    }
+
+    /// The name in the address, still escaped.
+    fn escaped_name(&self) -> &str {
+        &self.head.parts.uri.path()[self.name.clone()]
     }
 
     /// The name in the address.
     pub(crate) fn name(&self) -> Result<String, Problem> {
-        decoded(&self.name)
+        decoded(self.escaped_name())
     }
 
     /// The first name in the address, and the second one if it has two.
     pub(crate) fn names(&self) -> Result<(String, Option<String>), Problem> {
-        let mut parts = self.name.split('/');
+        let mut parts = self.escaped_name().split('/');
         let first = decoded(parts.next().unwrap_or_default())?;
         Ok((first, parts.next_back().map(decoded).transpose()?))
     }
@@ -186,8 +183,13 @@ impl Context {
     /// The address of a lock in the zone of this request.
     pub(crate) fn address_of(&self, key: &Key) -> String {
         let (config, lock) = (self.config(), escaped(&key.to_string()));
-        let is_named = self.head.extensions.get::<InZone>().is_some();
-        match config.shared().zones().get(&self.zone).filter(|_| is_named) {
+        let is_named = self.head.zone.is_some();
+        match config
+            .shared()
+            .zones()
+            .get(&self.zone())
+            .filter(|_| is_named)
+        {
             Some(zone) => format!("/v1/zones/{}/locks/{lock}", escaped(&zone.name)),
             None => format!("/v1/locks/{lock}"),
         }
@@ -204,22 +206,37 @@ impl Context {
         &self.cursors
     }
 
-    pub(crate) const fn principal(&self) -> Principal {
-        self.principal
+    /// What the client proved about its identity.
+    pub(crate) fn principal(&self) -> Principal {
+        match self.is_itself {
+            true => Principal::Itself,
+            false => self.head.principal,
+        }
     }
 
     /// The client whose rights decide about the request. A query of this server itself is for no
     /// user.
     pub(crate) fn identity(&self) -> Identity {
-        let is_of_client = self.principal != Principal::Itself;
         Identity {
-            principal: self.principal,
-            on_behalf_of: on_behalf_of(self.headers()).filter(|_| is_of_client),
+            principal: self.principal(),
+            on_behalf_of: on_behalf_of(self.headers()).filter(|_| !self.is_itself),
         }
     }
 
-    pub(crate) const fn zone(&self) -> ZoneId {
-        self.zone
+    pub(crate) fn zone(&self) -> ZoneId {
+        match self.head.zone {
+            None => ZoneId::new(0),
+            Some(InZone::Known(zone)) => zone,
+            Some(InZone::Unknown(_)) => NO_ZONE,
+        }
+    }
+
+    /// The name of the zone in the address, if that does not exist.
+    fn elsewhere(&self) -> Option<&str> {
+        match &self.head.zone {
+            Some(InZone::Unknown(name)) => Some(name),
+            Some(InZone::Known(_)) | None => None,
+        }
     }
 
     pub(crate) const fn explains(&self) -> bool {
@@ -228,35 +245,34 @@ impl Context {
 
     /// The identity that the connection proved.
     pub(crate) fn user(&self) -> User {
-        proved_user(&self.head.extensions)
+        self.head.source.user()
     }
 
     /// The address of the client.
     pub(crate) fn from(&self) -> Option<IpAddr> {
-        self.head.extensions.get().copied()
+        self.head.source.address()
     }
 
     /// The ID of the request in the logs.
     pub(crate) fn trace(&self) -> TraceId {
-        self.head.extensions.get().copied().unwrap_or_default()
+        self.head.trace
     }
 
     /// The client's certificate. Answers that continue end when it is no longer valid.
     pub(crate) fn certificate(&self) -> Certificate {
-        Certificate::of(self.principal, &self.head.extensions)
+        Certificate::of(self.principal(), &self.head.source)
     }
 
     /// Counts the request as one that waits for a lock, until the result is dropped.
     pub(crate) fn waits(&self) -> Option<CountGuard> {
-        let waiting = self.head.extensions.get::<Count>();
-        waiting.map(Count::one_more)
+        self.head.source.waits()
     }
 
     /// The context for a query of this server itself. The client needs no right for what the server
     /// learns by it.
     pub(crate) fn itself(&self) -> Self {
         Self {
-            principal: Principal::Itself,
+            is_itself: true,
             ..self.clone()
         }
     }
@@ -292,7 +308,7 @@ impl Context {
     /// Refuses a client that may not see what all zones share. For requests that do not ask the
     /// node, nothing else would check this.
     pub(crate) async fn sees_everything(&self) -> Result<(), Problem> {
-        if self.principal != Principal::Local {
+        if self.principal() != Principal::Local {
             self.read(Ask::Stale(Query::Config)).await?;
         }
         Ok(())
@@ -314,7 +330,7 @@ impl Context {
     pub(crate) async fn read_as(&self, client: Client, ask: Ask) -> Result<Reply, Problem> {
         if let Ask::Read(query) | Ask::Stale(query) = &ask
             && query.is_list()
-            && let Some(permit) = self.head.extensions.get::<PagePermit>()
+            && let Some(permit) = self.head.source.page_permit()
             && !permit.acquire().await
         {
             return Err(Problem::failed(&Failure::Busy));
@@ -336,7 +352,7 @@ impl Context {
         };
         let identity = self.identity();
         let request = Request {
-            zone: self.zone,
+            zone: self.zone(),
             principal: identity.principal,
             on_behalf_of: identity.on_behalf_of,
             client,
@@ -348,9 +364,9 @@ impl Context {
                 sent_after: sent_after(self.headers())?,
                 follows: self.follows,
             },
-            ask: match &self.elsewhere {
+            ask: match self.elsewhere() {
                 Some(zone) => Ask::Elsewhere {
-                    zone: zone.as_ref().into(),
+                    zone: zone.into(),
                     ask: Box::new(ask),
                 },
                 None => ask,

@@ -1,21 +1,15 @@
 //! The identity of a client, from the API key in the header `Authorization` or from its connection.
 
-use axum::http::header::AUTHORIZATION;
-use axum::http::{Extensions, HeaderMap, HeaderValue};
+use crate::source::Source;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use http::header::AUTHORIZATION;
+use http::{HeaderMap, HeaderValue};
 use tenure_core::config::{KeyHash, Principal};
-use tenure_rt::tls::{PeerIdentity, User};
 
 /// The prefix of every API key. Other credentials are meant for a proxy in between, and are
 /// ignored.
 pub(crate) const KEY_PREFIX: &str = "tnr_";
-
-/// The identity that the connection of a request proved. A request without a connection comes from
-/// this process.
-pub(crate) fn proved_user(extensions: &Extensions) -> User {
-    extensions.get().map_or(User::Local, PeerIdentity::user)
-}
 
 /// The name of the service's own user, from the header `On-Behalf-Of`.
 pub(crate) fn on_behalf_of(headers: &HeaderMap) -> Option<Box<str>> {
@@ -25,10 +19,10 @@ pub(crate) fn on_behalf_of(headers: &HeaderMap) -> Option<Box<str>> {
 
 /// What the client of a request proved about its identity. With a credential that cannot be read it
 /// proved nothing, whatever its connection would allow.
-pub(crate) fn principal(headers: &HeaderMap, extensions: &Extensions) -> Principal {
+pub(crate) fn principal(headers: &HeaderMap, source: &Source) -> Principal {
     match api_key(headers) {
         Ok(Some(key)) => Principal::Key(key),
-        Ok(None) => proved_user(extensions).principal(),
+        Ok(None) => source.user().principal(),
         Err(Unreadable) => Principal::Anonymous,
     }
 }
@@ -91,7 +85,7 @@ mod tests {
             let value = HeaderValue::from_bytes(value.as_bytes()).expect("it is a value");
             headers.append(AUTHORIZATION, value);
         }
-        principal(&headers, &Extensions::new())
+        principal(&headers, &Source::default())
     }
 
     fn basic(pair: impl AsRef<[u8]>) -> String {

@@ -5,15 +5,13 @@
 //! rebinding), so the name must be one of this server.
 
 use crate::context::AppState;
-use crate::credentials::proved_user;
-use crate::problem::{Answered, Problem, refuse_if};
-use axum::extract::{Request, State};
-use axum::http::header::{ACCEPT_LANGUAGE, HOST, ORIGIN};
-use axum::http::uri::Authority;
-use axum::http::{HeaderMap, Method};
-use axum::middleware::Next;
+use crate::problem::{Problem, refuse_if};
+use crate::request::Head;
+use http::header::{ACCEPT_LANGUAGE, HOST, ORIGIN};
+use http::request::Parts;
+use http::uri::Authority;
+use http::{HeaderMap, Method};
 use std::net::IpAddr;
-use std::sync::Arc;
 use tenure_core::values::Address;
 use tenure_rt::tls::User;
 
@@ -26,23 +24,18 @@ const SEC_FETCH_MODE: &str = "sec-fetch-mode";
 /// Refuses changes for a page of another site. Its script could not read the answer, but does not
 /// need to. At a port without TLS this also refuses every request of a page whose host name was
 /// pointed to this server.
-pub(crate) async fn if_it_is_wanted(
-    State(state): State<Arc<AppState>>,
-    request: Request,
-    next: Next,
-) -> Answered {
-    let is_query = matches!(*request.method(), Method::GET | Method::HEAD);
-    match request.headers().get(SEC_FETCH_SITE) {
-        Some(site) if is_query || site == "same-origin" || site == "none" => {}
+pub(crate) fn check(state: &AppState, head: &Head) -> Result<(), Problem> {
+    let is_query = matches!(head.parts.method, Method::GET | Method::HEAD);
+    match head.parts.headers.get(SEC_FETCH_SITE) {
+        Some(site) if is_query || site == "same-origin" || site == "none" => Ok(()),
         Some(_) => {
             let detail = "pages of other websites can't change anything here";
-            return Err(Problem::bad_value("Sec-Fetch-Site", detail));
+            Err(Problem::bad_value("Sec-Fetch-Site", detail))
         }
         // With TLS the certificate proves that the host name belongs to this server.
-        None if proved_user(request.extensions()) != User::Local => {}
-        None => check_names(&state, &request)?,
+        None if head.source.user() != User::Local => Ok(()),
+        None => check_names(state, &head.parts),
     }
-    Ok(next.run(request).await)
 }
 
 /// What the host name in the address of a request stands for.
@@ -81,14 +74,14 @@ impl HostKind {
     }
 }
 
-fn check_names(state: &AppState, request: &Request) -> Result<(), Problem> {
-    let headers = request.headers();
+fn check_names(state: &AppState, head: &Parts) -> Result<(), Problem> {
+    let headers = &head.headers;
     let origin = headers.get(ORIGIN);
     if origin.is_none() && !is_of_browser(headers) {
         return Ok(());
     }
     let host = headers.get(HOST).and_then(|host| host.to_str().ok());
-    let host = request.uri().authority().map(Authority::as_str).or(host);
+    let host = head.uri.authority().map(Authority::as_str).or(host);
     // Browsers accept host names that the standard does not allow.
     let by = |host: &str| {
         host.parse()

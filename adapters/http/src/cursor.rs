@@ -3,7 +3,7 @@
 use crate::fields;
 use crate::keys;
 use crate::problem::{Problem, refuse_if};
-use axum::http::request::Parts;
+use http::request::Parts;
 use std::fmt::{self, Display, Formatter};
 use tenure_core::hash::hash64;
 use tenure_core::machine::key::Key;

@@ -3,11 +3,11 @@
 //! The viewer is `RapiDoc`, unchanged, and is part of this program. The browser loads nothing from
 //! other hosts, and a policy enforces that.
 
+use crate::document::with_headers;
 use crate::problem::{Answered, Problem};
-use crate::request::parts;
-use axum::extract::Request;
-use axum::http::header::{CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CONTENT_TYPE};
-use axum::response::IntoResponse;
+use crate::request::check_head;
+use http::header::{CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CONTENT_TYPE};
+use http::request::Parts;
 
 const PAGE: &str = include_str!("../viewer/index.html");
 /// The compressed viewer. Every browser accepts it like this.
@@ -21,19 +21,20 @@ const LICENSES: &str = include_str!("../viewer/rapidoc-min.js.LICENSE.txt");
 const POLICY: &str = "frame-ancestors 'none'";
 
 /// `GET /docs`, and the files that this page loads.
-pub(crate) async fn show(request: Request) -> Answered {
-    let (head, _) = parts(request)?;
+pub(crate) fn show(head: &Parts) -> Answered {
+    check_head(head)?;
+    let text = (CONTENT_TYPE, "text/plain; charset=utf-8");
     Ok(match head.uri.path() {
         "/docs" => {
             let html = (CONTENT_TYPE, "text/html; charset=utf-8");
-            ([html, (CONTENT_SECURITY_POLICY, POLICY)], PAGE).into_response()
+            with_headers([html, (CONTENT_SECURITY_POLICY, POLICY)], PAGE)
         }
         "/docs/rapidoc-min.js" => {
             let script = (CONTENT_TYPE, "text/javascript; charset=utf-8");
-            ([script, (CONTENT_ENCODING, "gzip")], VIEWER).into_response()
+            with_headers([script, (CONTENT_ENCODING, "gzip")], VIEWER)
         }
-        "/docs/LICENSE.txt" => LICENSE.into_response(),
-        "/docs/rapidoc-min.js.LICENSE.txt" => LICENSES.into_response(),
+        "/docs/LICENSE.txt" => with_headers([text], LICENSE),
+        "/docs/rapidoc-min.js.LICENSE.txt" => with_headers([text], LICENSES),
         _ => return Err(Problem::not_found("the documentation is at /docs")),
     })
 }

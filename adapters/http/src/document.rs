@@ -1,9 +1,8 @@
 //! JSON documents, with the headers and the parts that many of them have.
 
 use crate::answer_limit::SMALL_BYTES_MAX;
-use axum::body::Body;
-use axum::http::{HeaderName, HeaderValue, StatusCode, header};
-use axum::response::Response;
+use crate::body::{Body, Response};
+use http::{HeaderName, HeaderValue, StatusCode, header};
 use serde::Serialize;
 use std::borrow::Cow;
 use tenure_core::ids::{Fence, Slot};
@@ -83,6 +82,20 @@ pub(crate) fn of_kind(
     headers.insert(header::CACHE_CONTROL, NO_STORE);
     if let Some(slot) = slot {
         headers.insert(LOCK_INDEX, slot.get().into());
+    }
+    response
+}
+
+/// A response with these headers and no others.
+pub(crate) fn with_headers(
+    headers: impl IntoIterator<Item = (HeaderName, &'static str)>,
+    body: impl Into<Body>,
+) -> Response {
+    let mut response = Response::new(body.into());
+    for (name, value) in headers {
+        response
+            .headers_mut()
+            .insert(name, HeaderValue::from_static(value));
     }
     response
 }

@@ -4,12 +4,12 @@
 //! have, and that ends the request. So every request that changes something can be explained,
 //! without code of its own.
 
+use crate::body::Response;
 use crate::document::{BlockerBody, documents, ok};
 use crate::limit_use::LimitBody;
-use axum::http::request::Parts;
-use axum::http::uri::PathAndQuery;
-use axum::http::{Method, Uri};
-use axum::response::Response;
+use http::request::Parts;
+use http::uri::PathAndQuery;
+use http::{Method, Uri};
 use tenure_core::ids::Slot;
 use tenure_core::machine::answer::{Blocker, Refusal};
 use tenure_core::node::input::Ask;

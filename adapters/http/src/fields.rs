@@ -1,11 +1,12 @@
 //! Reads the fields of a request. A query, a form and a JSON object are equivalent.
 
+use crate::body::Body;
 use crate::problem::Problem;
-use axum::body::{Body, HttpBody, to_bytes};
-use axum::http::request::Parts;
-use axum::http::{StatusCode, header};
 use bytes::Bytes;
-use http_body_util::LengthLimitError;
+use http::request::Parts;
+use http::{StatusCode, header};
+use http_body_util::{BodyExt as _, LengthLimitError, Limited};
+use hyper::body::Body as _;
 use percent_encoding::percent_decode;
 use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, Visitor};
@@ -151,16 +152,11 @@ pub(crate) async fn read_within(
     if announced > bytes_max {
         return Err(too_long());
     }
-    match clock::timeout(patience, to_bytes(body, bytes_max)).await {
-        Some(Ok(bytes)) => Ok(bytes),
-        Some(Err(error)) if is_over_limit(&error) => Err(too_long()),
+    match clock::timeout(patience, Limited::new(body, bytes_max).collect()).await {
+        Some(Ok(parts)) => Ok(parts.to_bytes()),
+        Some(Err(error)) if error.is::<LengthLimitError>() => Err(too_long()),
         Some(Err(_)) | None => Err(Problem::bad_value("body", "the body is incomplete")),
     }
-}
-
-fn is_over_limit(error: &axum::Error) -> bool {
-    let source = std::error::Error::source(error);
-    source.is_some_and(|source| source.is::<LengthLimitError>())
 }
 
 /// Takes the name and the value of a field.

@@ -1,11 +1,11 @@
 //! Answers that continue: after the first part more lines follow, until the server ends the answer
 //! or the client disconnects.
 
-use axum::body::{Body, HttpBody};
-use axum::http::{HeaderName, HeaderValue};
-use axum::response::Response;
+use crate::body::{Body, Response};
 use bytes::Bytes;
-use hyper::body::Frame;
+use http::{HeaderName, HeaderValue};
+use hyper::body::{Body as HttpBody, Frame};
+use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use tenure_rt::sync::mpsc;
@@ -32,12 +32,12 @@ pub(crate) fn lasting(mut answer: Response, more: mpsc::Receiver<Bytes>) -> Resp
 
 impl HttpBody for StreamedBody {
     type Data = Bytes;
-    type Error = axum::Error;
+    type Error = io::Error;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+    ) -> Poll<Option<io::Result<Frame<Bytes>>>> {
         if let Some(first) = &mut self.first {
             if let Some(frame) = ready!(Pin::new(first).poll_frame(cx)) {
                 return Poll::Ready(Some(frame));

@@ -5,8 +5,9 @@
 //!                  │  ^        │ ^                  │
 //!             routes  └────────┘ └── replies <──────┘  one batch a round of the host
 //! ```
-//! `routes.rs` has a row for each operation, `params/rows.rs` one for each field, and
-//! `context.rs` what the handlers share. Modules import each other in one direction only.
+//! `Router::serve` has the steps of a request. `routes.rs` has a row for each operation,
+//! `params/rows.rs` one for each field, and `context.rs` what the handlers share. Modules import
+//! each other in one direction only.
 //!
 //! This code does not wait for the disk and takes no decisions. It turns each request into one
 //! `Ask` for the node, and each reply into one document. When a client disconnects, its call is
@@ -17,6 +18,7 @@ mod answer_limit;
 mod answers;
 mod any;
 pub mod ask;
+mod body;
 mod caller;
 mod claims;
 mod configure;
@@ -33,6 +35,7 @@ mod fields;
 mod gateway;
 mod handlers;
 mod hang_up;
+mod idle;
 mod keyring;
 mod keys;
 mod lasting;
@@ -48,10 +51,12 @@ mod pulse;
 mod readiness;
 mod receipt;
 mod request;
+mod route_table;
 mod router;
 mod routes;
 mod secure;
 mod serve;
+mod source;
 mod survey;
 mod trace;
 mod turns;

@@ -1,7 +1,7 @@
 //! Metrics for Prometheus (`docs/METRICS.md`). They do not need answers of the node, because a
 //! server in trouble is the one to look at.
 
-use axum::http::StatusCode;
+use http::StatusCode;
 use prometheus::{IntCounterVec, Opts, Registry};
 use std::time::Duration;
 use tenure_core::time::HostTime;

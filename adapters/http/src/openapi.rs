@@ -10,9 +10,9 @@
 
 use crate::document::plain;
 use crate::problem::Answered;
-use crate::request::parts;
+use crate::request::check_head;
 use crate::routes::OPERATIONS;
-use axum::extract::Request;
+use http::request::Parts;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 use std::sync::LazyLock;
@@ -60,7 +60,7 @@ pub(crate) static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
     })
 });
 
-pub(crate) async fn show(request: Request) -> Answered {
-    drop(parts(request)?);
+pub(crate) fn show(head: &Parts) -> Answered {
+    check_head(head)?;
     Ok(plain(&*DOCUMENT))
 }

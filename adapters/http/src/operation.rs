@@ -3,14 +3,14 @@
 
 use crate::address::is_of_zone;
 use crate::answers::TicketBody;
+use crate::body::Body;
 use crate::context::Context;
 use crate::fields::{BODY_PATIENCE, read_within};
 use crate::params::{FieldSpec, IN_HEADER, Params, described};
 use crate::problem::{Answered, ProblemBody, refuse_if, status_of};
-use axum::body::Body;
-use axum::http::StatusCode;
-use axum::http::header::IF_MATCH;
 use bytes::Bytes;
+use http::StatusCode;
+use http::header::IF_MATCH;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -143,33 +143,6 @@ impl ApiOperation {
         let build = |is_repeated| (self.handler)(context.attempt(is_repeated), said.clone());
         let limit = &context.state().answer_limit;
         limit.admit(context.zone(), build).await
-    }
-
-    /// The name in an address of this operation, still escaped. None if the address is another one.
-    /// Of an address with two names it returns both, with the parts between them.
-    pub(crate) fn name_in<'a>(&self, path: &'a str) -> Option<&'a str> {
-        let Some((before, rest)) = self.path.split_once('{') else {
-            return (self.path == path).then_some("");
-        };
-        let (names, after) = rest.rsplit_once('}')?;
-        let name = path.strip_prefix(before)?.strip_suffix(after)?;
-        let is_part = |part: &str| !part.is_empty() && !part.contains('/');
-        let is_name = match names.split(['}', '{']).nth(1) {
-            Some(between) => {
-                let both = name.split_once(between);
-                both.is_some_and(|(first, second)| is_part(first) && is_part(second))
-            }
-            // Only the name of a lock may consist of several parts.
-            None if before == "/v1/locks/" => !name.is_empty(),
-            None => is_part(name),
-        };
-        is_name.then_some(name)
-    }
-
-    /// The verb after the name in its path, with its colon. Empty if there is none.
-    pub(crate) fn verb(&self) -> &'static str {
-        let after = self.path.rsplit_once('}').map(|(_, after)| after);
-        after.filter(|it| it.starts_with(':')).unwrap_or_default()
     }
 
     /// The description of one of its fields, headers or names in the address.

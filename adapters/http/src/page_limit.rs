@@ -1,8 +1,8 @@
 //! Limits the lists that one connection of HTTP/2 has at a time, from their search until they are
 //! sent. So it has few turns more than a connection of HTTP/1.1, and few pages in memory.
 
+use crate::body::Body;
 use crate::unsent::guarded_body;
-use axum::body::Body;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tenure_rt::clock;

@@ -6,9 +6,9 @@
 use crate::fields::{RawField, each};
 use crate::problem::Problem;
 use crate::request::single;
-use axum::http::HeaderMap;
-use axum::http::header::ACCEPT;
-use axum::http::request::Parts;
+use http::HeaderMap;
+use http::header::ACCEPT;
+use http::request::Parts;
 
 mod field;
 mod parts;

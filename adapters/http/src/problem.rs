@@ -1,11 +1,10 @@
 //! Error documents (RFC 9457), with the codes of all protocols.
 
+use crate::body::Response;
 use crate::document::{BlockerBody, PROBLEM, document, documents};
 use crate::limit_use::LimitFullBody;
-use axum::http::{HeaderValue, StatusCode, header};
-use axum::response::{IntoResponse, Response};
+use http::{HeaderValue, StatusCode, header};
 use std::borrow::Cow;
-use std::sync::Arc;
 use tenure_core::ids::{Slot, TraceId};
 use tenure_core::machine::answer::{Blocker, Refusal};
 use tenure_core::machine::limit::LimitFull;
@@ -173,7 +172,7 @@ impl Document {
     }
 
     /// Whether the cause is the server, and not the request or the lock.
-    fn is_failure(&self) -> bool {
+    pub(crate) fn is_failure(&self) -> bool {
         self.code == codes::BUSY || self.status.is_server_error()
     }
 
@@ -226,6 +225,14 @@ impl Problem {
             document.slot = Some(*slot);
         }
         Self::Said(document)
+    }
+
+    /// The response, without the ID of the request.
+    pub(crate) fn into_response(self) -> Response {
+        match self {
+            Self::Said(document) => document.response(None),
+            Self::Explained(answer) => *answer,
+        }
     }
 
     /// Whether it has this code.
@@ -347,20 +354,4 @@ pub(crate) fn refuse_if(
 /// Text of a client for an answer, shortened to a useful length.
 fn shortened(text: &str) -> String {
     text.chars().take(64).collect()
-}
-
-impl IntoResponse for Problem {
-    fn into_response(self) -> Response {
-        let document = match self {
-            Self::Said(document) => document,
-            Self::Explained(answer) => return *answer,
-        };
-        let mut response = document.response(None);
-        if document.is_failure() {
-            // The layer that knows the ID of the request builds the response.
-            let failure = Arc::<Document>::from(document);
-            response.extensions_mut().insert(failure);
-        }
-        response
-    }
 }

@@ -2,10 +2,13 @@
 
 use crate::context::{AppState, Context};
 use crate::handlers::health::readiness;
-use axum::http::Request;
+use crate::request::Head;
+use crate::source::Source;
+use http::Request;
 use std::sync::Arc;
 use std::time::Duration;
 use tenure_core::config::Config;
+use tenure_core::ids::TraceId;
 use tenure_rt::{clock, select};
 
 /// The pause between two checks. A change of the configuration ends it early.
@@ -17,8 +20,9 @@ pub type OnReadiness = Box<dyn Fn(Result<(), String>, Arc<Config>) + Send + Sync
 /// Checks the readiness until the node stops.
 pub(crate) async fn follow(state: Arc<AppState>, report: OnReadiness) {
     let mut config = state.config.clone();
-    let (head, ()) = Request::new(()).into_parts();
-    let context = Context::new(state, head, String::new());
+    let (parts, ()) = Request::new(()).into_parts();
+    let head = Head::new(parts, Source::default(), TraceId::default());
+    let context = Context::new(state, head, 0..0);
     let context = context.expect("a request without a path names no lock");
     loop {
         let ready = readiness(&context).await;

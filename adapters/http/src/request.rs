@@ -1,20 +1,53 @@
-//! Reads the head of a request, with size limits.
+//! The head of a request, and its size limits.
 
+use crate::credentials::principal;
 use crate::problem::Problem;
-use axum::body::Body;
-use axum::extract::Request;
-use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use crate::source::Source;
+use http::request::Parts;
+use http::{HeaderMap, HeaderValue, StatusCode};
+use tenure_core::config::Principal;
+use tenure_core::ids::{TraceId, ZoneId};
 
 /// The maximum size of all headers.
 const HEAD_BYTES_MAX: usize = 16 << 10;
 /// The maximum size of the address. It has room for the longest key, escaped, and a query.
 const ADDRESS_BYTES_MAX: usize = 16 << 10;
 
-/// Splits a request. Refuses it if its head is too long, or if programs could interpret its address
-/// in different ways.
-pub(crate) fn parts(request: Request) -> Result<(Parts, Body), Problem> {
-    let (head, body) = request.into_parts();
+/// A request without its body.
+pub(crate) struct Head {
+    pub(crate) parts: Parts,
+    pub(crate) source: Source,
+    /// The ID of the request in the logs.
+    pub(crate) trace: TraceId,
+    /// What the client proved about its identity.
+    pub(crate) principal: Principal,
+    /// The zone that the address named, before that was removed from it.
+    pub(crate) zone: Option<InZone>,
+}
+
+/// The zone that the address of a request names.
+pub(crate) enum InZone {
+    /// An existing zone.
+    Known(ZoneId),
+    /// A zone that does not exist. The node decides what the client may learn about that.
+    Unknown(String),
+}
+
+impl Head {
+    pub(crate) fn new(parts: Parts, source: Source, trace: TraceId) -> Self {
+        Self {
+            principal: principal(&parts.headers, &source),
+            parts,
+            source,
+            trace,
+            zone: None,
+        }
+    }
+}
+
+/// Refuses a request if its head is too long, or if programs could interpret its address in
+/// different ways.
+pub(crate) fn check_head(head: &Parts) -> Result<(), Problem> {
     let address = head.uri.path_and_query();
     if address.map_or(0, |address| address.as_str().len()) > ADDRESS_BYTES_MAX {
         let detail = format!("an address can have at most {ADDRESS_BYTES_MAX} bytes");
@@ -34,7 +67,7 @@ pub(crate) fn parts(request: Request) -> Result<(Parts, Body), Problem> {
         let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
         return Err(Problem::too_long(status, "head", detail));
     }
-    Ok((head, body))
+    Ok(())
 }
 
 /// The value of a header that a request has at most once.

@@ -29,9 +29,7 @@ use crate::handlers::verbs::{self, PassedBody, ResizedBody, TransferredBody, Ver
 use crate::handlers::zones;
 use crate::operation::ResponseForm::{File, Json, JsonOrCreated, JsonOrEvents, JsonOrTicket, Text};
 use crate::operation::{ApiOperation, json_of, operations};
-use crate::problem::Problem;
 use crate::receipt::KeySet;
-use axum::http::Method;
 use schemars::{Schema, SchemaGenerator, json_schema};
 use tenure_core::wire::codes::{self, Code};
 
@@ -332,48 +330,6 @@ operations! {
     GET "/metrics" showMetrics, health::metrics => Text,
         "Show metrics", "Metrics in the text format of Prometheus.",
         refuses: &[codes::OUTCOME_UNKNOWN];
-}
-
-/// The operation with this method and address, and the name in the address. None if there is
-/// nothing at this address.
-pub(crate) fn find<'a>(
-    method: &Method,
-    path: &'a str,
-) -> Result<Option<(&'static ApiOperation, &'a str)>, Problem> {
-    let method = match method {
-        &Method::HEAD => "GET",
-        method => method.as_str(),
-    };
-    let here = OPERATIONS.iter();
-    let mut here: Vec<_> = here
-        .filter_map(|one| Some((one, one.name_in(path)?)))
-        .collect();
-    // The name of a user may contain a `:`, so only a known verb is one.
-    if here.iter().any(|(one, _)| !one.verb().is_empty()) {
-        here.retain(|(one, _)| !one.verb().is_empty());
-    }
-    let Some(first) = here.first() else {
-        return Ok(None);
-    };
-    if let Some(found) = here.iter().find(|(one, _)| one.method == method) {
-        return Ok(Some(*found));
-    }
-    let is_verb = method == "POST" && first.1.contains(':');
-    let verbs = OPERATIONS.iter().filter(|_| is_verb);
-    let verbs = verbs.filter_map(|one| one.path.strip_prefix(first.0.path));
-    let verbs: Vec<&str> = verbs.filter(|verb| verb.starts_with(':')).collect();
-    Err(match verbs.split_last() {
-        Some((only, [])) => Problem::not_found(format!("the only action here is {only}")),
-        Some((last, others)) => {
-            let name = first.0.places().next().unwrap_or_default();
-            let others = others.join(", ");
-            Problem::not_found(format!("the actions of a {name} are {others} and {last}"))
-        }
-        None => {
-            let methods: Vec<&str> = here.iter().map(|(one, _)| one.method).collect();
-            Problem::method_not_allowed(&methods.join(", "))
-        }
-    })
 }
 
 /// The result of a `PATCH`: a renewed grant, one with other modes, or a new one.

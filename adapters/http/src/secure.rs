@@ -1,16 +1,14 @@
 //! TLS for the HTTP API: which clients are authenticated, and the public data about certificates.
 
-use crate::credentials::{api_key, principal, proved_user};
-use crate::problem::{Answered, Problem};
-use axum::extract::Request;
-use axum::http::Extensions;
-use axum::middleware::Next;
+use crate::credentials::api_key;
+use crate::problem::Problem;
+use crate::request::Head;
+use crate::source::Source;
 use std::net::IpAddr;
 use std::sync::Arc;
 use tenure_core::config::Principal;
 use tenure_core::wire::codes;
 use tenure_host::log_refused_credential;
-use tenure_rt::select;
 use tenure_rt::tls::{PeerIdentity, User};
 
 /// Data of a cluster with TLS.
@@ -34,15 +32,14 @@ pub(crate) struct Certificate(Option<(PeerIdentity, User, Option<IpAddr>)>);
 
 impl Certificate {
     /// The certificate of a request whose client proved to be `principal`.
-    pub(crate) fn of(principal: Principal, extensions: &Extensions) -> Self {
-        let by = extensions.get::<PeerIdentity>();
-        let by = by.filter(|_| match principal {
+    pub(crate) fn of(principal: Principal, source: &Source) -> Self {
+        let by = source.identity().filter(|_| match principal {
             Principal::Certificate(_) | Principal::Root | Principal::Server => true,
             Principal::Key(_) | Principal::Local | Principal::Anonymous | Principal::Itself => {
                 false
             }
         });
-        Self(by.map(|caller| (caller.clone(), caller.user(), extensions.get().copied())))
+        Self(by.map(|caller| (caller.clone(), caller.user(), source.address())))
     }
 
     /// Waits until the certificate is no longer valid, and returns the reason.
@@ -89,22 +86,15 @@ fn is_open(path: &str) -> bool {
 }
 
 /// Refuses a client that is not authenticated at a port that requires it, or whose credential cannot
-/// be read. A request that waits ends as
-/// soon as the client's certificate is no longer valid.
-pub(crate) async fn if_its_caller_is_known(request: Request, next: Next) -> Answered {
-    let principal = principal(request.headers(), request.extensions());
-    if principal == Principal::Anonymous && !is_open(request.uri().path()) {
-        let from = request.extensions().get().copied();
-        if api_key(request.headers()).is_err() {
-            let why =
-                "the header Authorization cannot be read: send one API key, as `Bearer tnr_…`";
-            return Err(refused_credential(why, from));
-        }
-        return Err(refused(proved_user(request.extensions()), from));
+/// be read.
+pub(crate) fn check_caller(head: &Head) -> Result<(), Problem> {
+    if head.principal != Principal::Anonymous || is_open(head.parts.uri.path()) {
+        return Ok(());
     }
-    let certificate = Certificate::of(principal, request.extensions());
-    select! { biased;
-        answer = next.run(request) => Ok(answer),
-        problem = certificate.ends() => Err(problem),
+    let from = head.source.address();
+    if api_key(&head.parts.headers).is_err() {
+        let why = "the header Authorization cannot be read: send one API key, as `Bearer tnr_…`";
+        return Err(refused_credential(why, from));
     }
+    Err(refused(head.source.user(), from))
 }

@@ -1,6 +1,7 @@
 //! The HTTP listener, and the limits of its connections.
 
 use crate::answer_limit::AnswerLimit;
+use crate::body::Body;
 use crate::connection::{HEAD_PATIENCE, connection, protocols};
 use crate::context::{AppState, WAIT_MARGIN};
 use crate::gateway::Gateway;
@@ -9,13 +10,16 @@ use crate::metrics::HttpMetrics;
 use crate::pages::Pages;
 use crate::pulse::{HANGS_AFTER, Pulse};
 use crate::readiness::{self, OnReadiness};
-use crate::router::{full, router, waiting};
+use crate::router::Router;
+use crate::source::Source;
 use crate::survey::Survey;
+use crate::trace::TraceIds;
 use crate::turns::Turns;
-use axum::{Extension, Router};
 use bytes::Bytes;
+use http::Request;
+use hyper::body::Incoming as IncomingBody;
+use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
-use hyper_util::service::TowerToHyperService;
 use prometheus::Registry;
 use std::convert::Infallible;
 use std::io;
@@ -125,7 +129,8 @@ pub async fn serve(listener: Listener, served: Served) -> Result<(), ServeError>
         keyring: served.keyring,
         given: served.given,
         snapshot_path: served.snapshot_path,
-        metrics: Arc::new(HttpMetrics::new(served.registry)),
+        metrics: HttpMetrics::new(served.registry),
+        trace_ids: TraceIds::default(),
         survey: Survey::default(),
         pages: Pages::default(),
         answer_limit: AnswerLimit::new(),
@@ -138,10 +143,10 @@ pub async fn serve(listener: Listener, served: Served) -> Result<(), ServeError>
         drop(spawn(readiness::follow(Arc::clone(&state), report)));
     }
     let (full, for_the_rest) = (
-        full(Arc::clone(&state)),
+        Router::Full(Arc::clone(&state)),
         ConnectionLimit::of_one(BRIEF_CONNECTIONS_MAX),
     );
-    let routes = router(state);
+    let router = Router::Ready(state);
     loop {
         let (incoming, from) = select! { biased;
             _ = &mut node_ends => break,
@@ -153,9 +158,9 @@ pub async fn serve(listener: Listener, served: Served) -> Result<(), ServeError>
             answer_once((incoming, from), &full, for_the_rest.take());
             continue;
         };
-        let (routes, refused) = (routes.clone(), refused.clone());
+        let (router, refused) = (router.clone(), refused.clone());
         drop(spawn(async move {
-            if !greeted(incoming, from, routes).await {
+            if !greeted(incoming, from, router).await {
                 refused.count(ConnectionRefusal::HttpGarbage);
             }
             drop(place);
@@ -166,9 +171,9 @@ pub async fn serve(listener: Listener, served: Served) -> Result<(), ServeError>
 }
 
 /// Serves one connection. Returns false if the client did not speak HTTP.
-async fn greeted(incoming: Incoming, from: SocketAddr, routes: Router) -> bool {
+async fn greeted(incoming: Incoming, from: SocketAddr, router: Router) -> bool {
     match incoming.greet().await {
-        Ok(stream) => connection(stream, from, routes, HEAD_PATIENCE).await,
+        Ok(stream) => connection(stream, from, router, HEAD_PATIENCE).await,
         Err(error) => {
             tracing::debug!(%from, %error, "the TLS handshake with a client failed");
             true
@@ -184,11 +189,11 @@ pub async fn wait(listener: &Listener, mut waits: watch::Receiver<String>) -> In
     if !begun.await {
         std::future::pending::<()>().await;
     }
-    let routes = waiting(waits);
+    let router = Router::Waiting(waits);
     let places = ConnectionLimit::of_one(BRIEF_CONNECTIONS_MAX);
     loop {
         let connected = listener.accept().await;
-        answer_once(connected, &routes, places.take());
+        answer_once(connected, &router, places.take());
     }
 }
 
@@ -196,21 +201,25 @@ pub async fn wait(listener: &Listener, mut waits: watch::Receiver<String>) -> In
 /// once.
 fn answer_once(
     (incoming, from): (Incoming, SocketAddr),
-    routes: &Router,
+    router: &Router,
     place: Option<ConnectionPermit>,
 ) {
     let Some(place) = place else {
         return;
     };
-    let routes = routes.clone();
+    let router = router.clone();
     drop(spawn(async move {
         let served = async {
             let stream = incoming.for_one_answer().greet().await?;
-            let routes = routes.layer(Extension(stream.caller().clone()));
-            let routes = TowerToHyperService::new(routes);
+            let caller = stream.caller().clone();
+            let service = service_fn(move |request: Request<IncomingBody>| {
+                let source = Source::of(caller.clone(), None);
+                let answer = router.clone().serve(request.map(Body::new), source);
+                async { Ok::<_, Infallible>(answer.await) }
+            });
             let mut bound = protocols().http1_only();
             bound.http1().keep_alive(false);
-            let served = bound.serve_connection(TokioIo::new(stream), routes).await;
+            let served = bound.serve_connection(TokioIo::new(stream), service).await;
             served.map_err(io::Error::other)
         };
         if let Some(Err(error)) = clock::timeout(BRIEF_PATIENCE, served).await {

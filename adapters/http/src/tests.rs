@@ -22,6 +22,7 @@ mod openapi;
 mod operators;
 mod queues;
 mod ready;
+mod router;
 #[cfg(feature = "long-tests")]
 mod schemas;
 mod secure;

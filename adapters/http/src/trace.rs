@@ -1,49 +1,38 @@
 //! Request IDs. The ID comes from the client (W3C Trace Context) or is drawn here. It is in the
 //! answer, and in the logs of all servers that handle the request.
 
+use crate::body::{Request, Response};
 use crate::metrics::HttpMetrics;
-use crate::problem::Document;
-use axum::extract::{Request, State};
-use axum::http::header::HeaderName;
-use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri};
-use axum::middleware::Next;
-use axum::response::Response;
-use std::sync::Arc;
+use crate::problem::{Answered, Problem};
+use http::header::HeaderName;
+use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri};
+use std::sync::Mutex;
 use tenure_core::ids::TraceId;
 use tenure_core::time::HostTime;
 use tenure_core::wire::codes::Code;
-use tenure_host::Seldom;
-use tenure_rt::clock;
+use tenure_rt::{clock, lock};
 
 const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 const REQUEST_ID: HeaderName = HeaderName::from_static("request-id");
+/// How many IDs one system call draws.
+const IDS_AT_ONCE: usize = 256;
 
-/// Gives a request its ID, and counts and logs its result.
-pub(crate) async fn follow(
-    State(metrics): State<Arc<HttpMetrics>>,
-    mut request: Request,
-    next: Next,
-) -> Response {
-    let trace = given(request.headers()).unwrap_or_else(drawn);
-    request.extensions_mut().insert(trace);
-    let mut asked = TracedRequest {
-        trace,
-        method: request.method().clone(),
-        uri: request.uri().clone(),
-        since: clock::now(),
-        answered: None,
-    };
-    let mut response = next.run(request).await;
-    metrics.count(response.status());
-    asked.answered = Some(response.status());
-    if let Some(failed) = response.extensions_mut().remove::<Arc<Document>>() {
-        asked.failed(failed.code, &metrics.failures);
-        *response.body_mut() = failed.response(Some(trace)).into_body();
+/// Random IDs from the operating system, each of which is used once.
+#[derive(Default)]
+pub(crate) struct TraceIds(Mutex<Vec<[u8; 16]>>);
+
+impl TraceIds {
+    /// A new ID. If none can be drawn, the request is served without one.
+    fn draw(&self) -> TraceId {
+        let mut unused = lock(&self.0);
+        if unused.is_empty() {
+            unused.resize(IDS_AT_ONCE, [0; 16]);
+            if getrandom::fill(unused.as_flattened_mut()).is_err() {
+                unused.clear();
+            }
+        }
+        TraceId(unused.pop().map_or(0, u128::from_ne_bytes))
     }
-    if let Ok(name) = HeaderValue::try_from(trace.to_string()) {
-        response.headers_mut().insert(REQUEST_ID, name);
-    }
-    response
 }
 
 /// The trace to which the client's request belongs.
@@ -53,16 +42,10 @@ fn given(headers: &HeaderMap) -> Option<TraceId> {
     TraceId::of_traceparent(only.to_str().ok()?)
 }
 
-/// A random ID. If none can be drawn, the request is served without one.
-fn drawn() -> TraceId {
-    let mut bytes = [0; 16];
-    let drawn = getrandom::fill(&mut bytes).map(|()| TraceId(u128::from_be_bytes(bytes)));
-    drawn.unwrap_or_default()
-}
-
-/// A request, until it is answered or its client disconnects. It does not include the query, which
+/// A request, until it is answered or its client disconnects. The log does not get its query, which
 /// may contain tokens.
-struct TracedRequest {
+pub(crate) struct TracedRequest<'a> {
+    metrics: &'a HttpMetrics,
     trace: TraceId,
     method: Method,
     uri: Uri,
@@ -70,29 +53,79 @@ struct TracedRequest {
     answered: Option<StatusCode>,
 }
 
-impl TracedRequest {
+impl<'a> TracedRequest<'a> {
+    /// Gives a request its ID.
+    pub(crate) fn new(request: &Request, ids: &TraceIds, metrics: &'a HttpMetrics) -> Self {
+        Self {
+            metrics,
+            trace: given(request.headers()).unwrap_or_else(|| ids.draw()),
+            method: request.method().clone(),
+            uri: request.uri().clone(),
+            since: clock::now(),
+            answered: None,
+        }
+    }
+
+    pub(crate) const fn id(&self) -> TraceId {
+        self.trace
+    }
+
+    /// Counts and logs the result of the request, and returns the response with its ID.
+    pub(crate) fn end(mut self, answered: Answered) -> Response {
+        let mut response = match answered {
+            Ok(response) => response,
+            Err(Problem::Said(failure)) if failure.is_failure() => {
+                self.log_failure(failure.code);
+                failure.response(Some(self.trace))
+            }
+            Err(problem) => problem.into_response(),
+        };
+        self.metrics.count(response.status());
+        self.answered = Some(response.status());
+        if let Ok(name) = HeaderValue::try_from(self.trace.to_string()) {
+            response.headers_mut().insert(REQUEST_ID, name);
+        }
+        response
+    }
+
     /// Logs a failure whose cause is this server and not the client.
-    fn failed(&self, code: Code, failures: &Seldom) {
+    fn log_failure(&self, code: Code) {
         let (request, code) = (self.trace, code.name);
         let (method, path) = (&self.method, self.uri.path());
         // Supervisors repeat this check all the time, and see its result anyway.
         if path != "/readyz"
-            && let Some(untold) = failures.tell(clock::now())
+            && let Some(untold) = self.metrics.failures.tell(clock::now())
         {
             tracing::warn!(%request, code, %method, path, untold, "a request failed because of this server or the cluster");
         }
     }
 }
 
-impl Drop for TracedRequest {
+impl Drop for TracedRequest<'_> {
     fn drop(&mut self) {
         let (request, method, path) = (self.trace, &self.method, self.uri.path());
-        let took_ms = clock::now().since(self.since).as_secs_f64() * 1e3;
+        // The clock is read only if the line is logged.
+        let took_ms = || clock::now().since(self.since).as_secs_f64() * 1e3;
         if let Some(status) = self.answered {
             let status = status.as_u16();
-            tracing::debug!(%request, %method, path, status, took_ms, "a request was answered");
+            tracing::debug!(%request, %method, path, status, took_ms = took_ms(), "a request was answered");
         } else {
-            tracing::debug!(%request, %method, path, took_ms, "a client disconnected before the answer");
+            tracing::debug!(%request, %method, path, took_ms = took_ms(), "a client disconnected before the answer");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{IDS_AT_ONCE, TraceIds};
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn no_id_is_drawn_twice() {
+        let servers = [TraceIds::default(), TraceIds::default()];
+        let count = 6 * IDS_AT_ONCE;
+        let drawn = servers.iter().cycle().take(count).map(TraceIds::draw);
+        let drawn: BTreeSet<_> = drawn.filter_map(|id| id.named()).collect();
+        assert_eq!(drawn.len(), count);
     }
 }

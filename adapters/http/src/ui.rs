@@ -4,17 +4,17 @@
 //! The files are plain ES modules with Preact and `htm`, so there is no build step. Names are
 //! inserted as text, never as markup.
 
+use crate::body::{Body, Response};
+use crate::document::with_headers;
 use crate::keys::to_hex;
 use crate::problem::{Answered, Problem};
-use crate::request::parts;
-use axum::body::Body;
-use axum::extract::Request;
-use axum::http::header::{
-    CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, IF_NONE_MATCH, REFERRER_POLICY,
-    X_CONTENT_TYPE_OPTIONS,
+use crate::request::check_head;
+use http::header::{
+    CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, IF_NONE_MATCH, LOCATION,
+    REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,
 };
-use axum::http::{HeaderValue, StatusCode};
-use axum::response::{Redirect, Response};
+use http::request::Parts;
+use http::{HeaderValue, StatusCode};
 use sha2::{Digest as _, Sha256};
 
 /// Clients choose the names of locks and holders. If such a name ever became markup, this policy
@@ -63,36 +63,28 @@ const FILES: &[Asset] = files![
 ];
 
 /// `GET /`: redirects people to the dashboard.
-pub(crate) async fn home() -> Redirect {
-    Redirect::temporary("/ui")
+pub(crate) fn home() -> Response {
+    let mut answer = with_headers([(LOCATION, "/ui")], Body::empty());
+    *answer.status_mut() = StatusCode::TEMPORARY_REDIRECT;
+    answer
 }
 
 /// `GET /ui`: the page of the dashboard.
-pub(crate) async fn page(request: Request) -> Answered {
-    answer(&FILES[0], request)
+pub(crate) fn page(head: &Parts) -> Answered {
+    answer(&FILES[0], head)
 }
 
 /// `GET /ui/{file}`: a file of the dashboard.
-pub(crate) async fn file(request: Request) -> Answered {
-    let name = request.uri().path().strip_prefix("/ui/");
+pub(crate) fn file(head: &Parts) -> Answered {
+    let name = head.uri.path().strip_prefix("/ui/");
     match FILES.iter().find(|file| Some(file.name) == name) {
-        Some(file) => answer(file, request),
+        Some(file) => answer(file, head),
         None => Err(Problem::not_found("the dashboard has no such file")),
     }
 }
 
-fn answer(file: &Asset, request: Request) -> Answered {
-    let (head, _) = parts(request)?;
-    let tag = file.tag();
-    // Browsers check each file every time, so that they never mix the page of an older server with
-    // the files of a newer one.
-    let is_known = head.headers.get(IF_NONE_MATCH) == Some(&tag);
-    let mut answer = Response::new(Body::empty());
-    if is_known {
-        *answer.status_mut() = StatusCode::NOT_MODIFIED;
-    } else {
-        *answer.body_mut() = Body::from(file.text);
-    }
+fn answer(file: &Asset, head: &Parts) -> Answered {
+    check_head(head)?;
     let fixed = [
         (CONTENT_TYPE, file.kind()),
         (CACHE_CONTROL, "no-cache"),
@@ -100,8 +92,14 @@ fn answer(file: &Asset, request: Request) -> Answered {
         (REFERRER_POLICY, "no-referrer"),
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
-    let fixed = fixed.map(|(name, value)| (name, HeaderValue::from_static(value)));
-    answer.headers_mut().extend(fixed);
+    let mut answer = with_headers(fixed, file.text);
+    let tag = file.tag();
+    // Browsers check each file every time, so that they never mix the page of an older server with
+    // the files of a newer one.
+    if head.headers.get(IF_NONE_MATCH) == Some(&tag) {
+        *answer.status_mut() = StatusCode::NOT_MODIFIED;
+        *answer.body_mut() = Body::empty();
+    }
     answer.headers_mut().insert(ETAG, tag);
     Ok(answer)
 }

@@ -1,9 +1,10 @@
 //! Keeps a guard until an answer is written to the socket. Hyper drops a body as soon as it has
 //! queued its bytes, so the bytes themselves have the guard.
 
-use axum::body::{Body, HttpBody};
+use crate::body::Body;
 use bytes::Bytes;
-use hyper::body::{Frame, SizeHint};
+use hyper::body::{Body as HttpBody, Frame, SizeHint};
+use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
@@ -30,12 +31,12 @@ impl<G> AsRef<[u8]> for Guarded<Bytes, G> {
 
 impl<G: Clone + Send + Unpin + 'static> HttpBody for Guarded<Body, G> {
     type Data = Bytes;
-    type Error = axum::Error;
+    type Error = io::Error;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+    ) -> Poll<Option<io::Result<Frame<Bytes>>>> {
         let frame = Pin::new(&mut self.inner).poll_frame(context);
         frame.map_ok(|frame| frame.map_data(|bytes| guarded_bytes(bytes, self.guard.clone())))
     }

@@ -1,6 +1,6 @@
 use super::*;
+use crate::body::Body;
 use crate::problem::Answered;
-use axum::body::Body;
 use std::future::{poll_fn, ready};
 use std::pin::{Pin, pin};
 use std::task::Poll;

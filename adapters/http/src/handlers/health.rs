@@ -1,13 +1,12 @@
 //! The health of this server, for supervisors and load balancers, and its public data.
 
+use crate::body::Response;
 use crate::context::{Context, unexpected};
-use crate::document::{NO_STORE, documents, ok, plain};
+use crate::document::{documents, of_kind, ok, plain};
 use crate::params::Ignored;
 use crate::problem::{Answered, Problem};
 use crate::receipt::KeySet;
-use axum::http::HeaderValue;
-use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
-use axum::response::{IntoResponse as _, Response};
+use http::{HeaderValue, StatusCode};
 use prometheus::{TEXT_FORMAT, TextEncoder};
 use std::time::Duration;
 use tenure_core::ids::Slot;
@@ -107,8 +106,8 @@ pub(crate) async fn metrics(context: Context, _: Box<Ignored>) -> Answered {
         tracing::error!(%error, "the metrics can't be encoded");
         Problem::failed(&Failure::Unknown)
     })?;
-    let kind = (CONTENT_TYPE, HeaderValue::from_static(TEXT_FORMAT));
-    Ok(([kind, (CACHE_CONTROL, NO_STORE)], text).into_response())
+    let kind = HeaderValue::from_static(TEXT_FORMAT);
+    Ok(of_kind(StatusCode::OK, kind, None, text.into()))
 }
 
 /// The keys with which receipts are signed.

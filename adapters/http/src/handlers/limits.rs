@@ -8,7 +8,7 @@ use crate::limit_use::LimitBody;
 use crate::params::{FieldSpec, Inspect, Label, RequestFields, Set, requests};
 use crate::problem::{Answered, Problem, refuse_if};
 use crate::willow;
-use axum::http::StatusCode;
+use http::StatusCode;
 use tenure_core::ids::Slot;
 use tenure_core::machine::answer::{Answer, Refusal};
 use tenure_core::machine::command::{Acquire, Client};

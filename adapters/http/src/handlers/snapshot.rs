@@ -1,11 +1,11 @@
 //! A backup of the cluster's state.
 
+use crate::body::Body;
 use crate::context::{Context, unexpected};
 use crate::document::of_kind;
 use crate::problem::{Answered, Problem};
-use axum::body::Body;
-use axum::http::{HeaderValue, StatusCode};
 use bytes::Bytes;
+use http::{HeaderValue, StatusCode};
 use hyper::body::{Body as HttpBody, Frame, SizeHint};
 use std::fs::File;
 use std::io::{self, Chain, Cursor, Read as _};

@@ -6,6 +6,7 @@
 //! watch and its page.
 
 use super::events::{EventBody, page, scope};
+use crate::body::{Body, Response};
 use crate::context::{Context, unexpected};
 use crate::cursor::PAGE_DEFAULT;
 use crate::document::{NO_STORE, labelled};
@@ -14,11 +15,9 @@ use crate::pages::{EventText, ViewerKey};
 use crate::params::{EventParams, EventStream, read_since};
 use crate::problem::{Answered, Problem};
 use crate::request::single;
-use axum::body::Body;
-use axum::http::HeaderValue;
-use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
-use axum::response::Response;
 use bytes::Bytes;
+use http::HeaderValue;
+use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use std::fmt::Write;
 use std::time::Duration;
 use tenure_core::node::input::{Ask, Watch, Watched};

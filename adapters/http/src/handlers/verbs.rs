@@ -7,7 +7,7 @@ use crate::document::{ModeBody, documents, lossy, nonzero, ok};
 use crate::params::requests;
 use crate::problem::{Answered, Problem, refuse_if};
 use crate::receipt::ReceiptSigner;
-use axum::http::header::IF_MATCH;
+use http::header::IF_MATCH;
 use std::borrow::Cow;
 use tenure_core::ids::{Fence, TicketId};
 use tenure_core::machine::answer::Answer;

@@ -2,8 +2,8 @@
 //! body.
 
 use super::world::{World, test};
-use axum::body::Body;
-use axum::http::{Method as M, Request};
+use crate::body::Body;
+use http::{Method as M, Request};
 
 const FORM: &str = "content-type: application/x-www-form-urlencoded";
 const JSON: &str = "content-type: application/json";

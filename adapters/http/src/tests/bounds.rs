@@ -1,7 +1,7 @@
 //! Every exceeded limit and every invalid field gets an error that names the field.
 
 use super::world::{World, test};
-use axum::http::Method as M;
+use http::Method as M;
 use std::sync::Arc;
 use std::time::Duration;
 use tenure_core::ids::{Slot, TicketId};

@@ -1,7 +1,7 @@
 //! Claims that are signed, and claims and lists in round robin.
 
 use super::world::{Got, World, test};
-use axum::http::Method as M;
+use http::Method as M;
 use tenure_core::token::PrivateKey;
 
 async fn claim(world: &World, query: &str, body: &str) -> Got {

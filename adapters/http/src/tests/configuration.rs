@@ -1,7 +1,7 @@
 //! The shared configuration over HTTP.
 
 use super::world::{World, test};
-use axum::http::Method;
+use http::Method;
 
 async fn patch(world: &World, address: &str, headers: &[&str]) -> (u16, String) {
     let got = world.ask(Method::PATCH, address, headers, "").await;

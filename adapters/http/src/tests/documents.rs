@@ -1,14 +1,14 @@
 //! The content of documents, and the status of each error.
 
+use super::world::bytes_of;
 use super::world::token;
 use crate::answers::{self, LocksBody, ReleasedBody, RenewedBody, WrittenBody};
+use crate::body::Response;
 use crate::cursor::Cursors;
 use crate::document::ok;
 use crate::handlers::cluster;
 use crate::handlers::health;
 use crate::problem::{Problem, status_of};
-use axum::body::to_bytes;
-use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use std::fmt::Write;
 use tenure_core::config::{Config, Role};
@@ -237,7 +237,7 @@ fn successes() -> Vec<(&'static str, Response)> {
 }
 
 fn cursors() -> Cursors {
-    let request = axum::http::Request::get("/v1/locks?limit=1").body(());
+    let request = http::Request::get("/v1/locks?limit=1").body(());
     let (head, ()) = request.expect("it is one").into_parts();
     Cursors::of("0".to_owned(), &head, &[]).expect("it asks for what there is")
 }
@@ -265,7 +265,7 @@ fn documents_are_for_ever() {
         let problems = problems.map(|(name, problem)| (name, problem.into_response()));
         for (name, response) in successes().into_iter().chain(problems) {
             let (head, body) = response.into_parts();
-            let bytes = to_bytes(body, 1 << 20).await.expect("it is in memory");
+            let bytes = bytes_of(body).await;
             let text = String::from_utf8(bytes.to_vec()).expect("documents are UTF-8");
             writeln!(written, "# {name}\n{}", head.status.as_u16()).expect("it is a string");
             for (name, value) in &head.headers {
@@ -298,9 +298,8 @@ fn the_cluster_tells_which_server_takes_no_clients() {
     };
     let response = cluster::servers(&config.expect("it is a cluster"), reply);
     let body = response.expect("they are servers").into_body();
-    let bytes = block_on(to_bytes(body, 1 << 20)).expect("the runtime starts");
-    let json: serde_json::Value =
-        serde_json::from_slice(&bytes.expect("it is in memory")).expect("it is JSON");
+    let bytes = block_on(bytes_of(body)).expect("the runtime starts");
+    let json: serde_json::Value = serde_json::from_slice(&bytes).expect("it is JSON");
     assert_eq!(json["servers"][2]["role"], "quorum-only");
 }
 

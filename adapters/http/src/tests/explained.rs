@@ -1,7 +1,7 @@
 //! A request that is only to be explained changes nothing.
 
 use super::world::{World, test};
-use axum::http::Method as M;
+use http::Method as M;
 
 /// All events of locks so far, and the history of the configuration.
 async fn past(world: &World) -> (Vec<String>, String) {

@@ -1,7 +1,7 @@
 //! The four methods on a lock.
 
 use super::world::{World, test};
-use axum::http::Method as M;
+use http::Method as M;
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::Poll;

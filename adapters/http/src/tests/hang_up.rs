@@ -2,8 +2,8 @@
 
 use super::sockets::{hear, say, serve_at_free_port};
 use super::world::{World, test, token};
-use axum::http::Method as M;
 use bytes::{Bytes, BytesMut};
+use http::Method as M;
 use hyper::rt::Write as _;
 use hyper_util::rt::TokioIo;
 use std::future::poll_fn;

@@ -4,12 +4,12 @@
 use super::http2::serve_one;
 use super::sockets::{exchange, serve_at_free_port};
 use super::world::{World, test};
+use crate::body::Response;
 use crate::connection::HEAD_PATIENCE;
 use crate::fields::{BODY_BYTES_MAX, read_within};
 use crate::lasting::lasting;
-use axum::http::Method;
-use axum::response::Response;
 use bytes::BytesMut;
+use http::Method;
 use std::iter::repeat;
 use std::time::Duration;
 use tenure_rt::clock;

@@ -1,12 +1,12 @@
 //! HTTP/2 without TLS, with clients that know that the server supports it.
 
 use super::sockets::serve_at_free_port;
-use super::world::{World, test};
+use super::world::{World, bytes_of, test};
+use crate::body::Body;
 use crate::connection::{HEAD_PATIENCE, STREAMS_MAX, connection};
 use crate::page_limit::LISTS_MAX;
-use axum::body::{Body, to_bytes};
-use axum::http::{Request, Response};
 use bytes::BytesMut;
+use http::{Request, Response};
 use hyper::body::Incoming;
 use hyper::client::conn::http2::{Builder, SendRequest, handshake};
 use hyper_util::rt::TokioIo;
@@ -55,8 +55,8 @@ impl Caller {
 }
 
 async fn json(answer: Response<Incoming>) -> Value {
-    let bytes = to_bytes(Body::new(answer.into_body()), 1 << 20).await;
-    serde_json::from_slice(&bytes.expect("it is whole")).expect("it is JSON")
+    let bytes = bytes_of(Body::new(answer.into_body())).await;
+    serde_json::from_slice(&bytes).expect("it is JSON")
 }
 
 #[test]

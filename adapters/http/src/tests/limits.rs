@@ -1,7 +1,7 @@
 //! Limits: their routes, and claims for them.
 
 use super::world::{Got, World, test};
-use axum::http::Method as M;
+use http::Method as M;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};

@@ -1,10 +1,11 @@
 //! Many lists at once.
 
-use super::world::{World, test};
+use super::world::{World, bytes_of, test};
 use crate::answer_limit::ZONE_BYTES_MAX;
-use axum::body::{Body, HttpBody, to_bytes};
-use axum::http::Request;
+use crate::body::Body;
+use http::Request;
 use http_body_util::BodyExt;
+use hyper::body::Body as _;
 use std::sync::Arc;
 use tenure_rt::spawn;
 
@@ -59,11 +60,10 @@ fn large_answers_wait_while_too_many_are_unread() {
             assert_eq!(world.get(lock).await.status, 200);
         }
         drop(unread);
-        let page = to_bytes(page.await.expect("it does not panic"), ZONE_BYTES_MAX).await;
+        let page = bytes_of(page.await.expect("it does not panic")).await;
         let frame = stream.await.expect("it does not panic").frame().await;
         let frame = frame.expect("it begins").expect("it is in memory");
-        for bytes in [page.ok(), frame.into_data().ok()] {
-            let bytes = bytes.expect("it is data");
+        for bytes in [page, frame.into_data().expect("it is data")] {
             assert!(String::from_utf8_lossy(&bytes).contains("third"));
         }
     });

@@ -1,7 +1,7 @@
 //! Runs every example of `docs/HTTP.md` and `docs/FENCING.md` in order, with one server.
 
 use super::world::{Got, World, test};
-use axum::http::Method;
+use http::Method;
 use std::collections::BTreeMap;
 use std::str::FromStr;
 use std::sync::Arc;

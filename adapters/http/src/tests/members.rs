@@ -1,7 +1,7 @@
 //! Servers join and leave, over HTTP.
 
 use super::world::{Got, World, test};
-use axum::http::Method;
+use http::Method;
 use tenure_core::config::{Config, Membership, Role, Seat, Shared};
 use tenure_core::ids::{Epoch, NodeId, Slot};
 

@@ -1,8 +1,8 @@
 //! Metrics that Prometheus reads.
 
 use super::world::{World, config, test};
-use axum::http::Method;
 use bytes::BytesMut;
+use http::Method;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -1,8 +1,8 @@
 //! Operations of operators on other clients' locks and sessions.
 
 use super::world::{World, test};
-use axum::http::Method;
 use bytes::Bytes;
+use http::Method;
 use tenure_core::config::Principal;
 use tenure_core::ids::{SessionId, TraceId, ZoneId};
 use tenure_core::machine::answer::Answer;

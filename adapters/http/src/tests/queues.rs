@@ -2,8 +2,8 @@
 
 use super::sockets::{say, serve_at_free_port};
 use super::world::{Got, World, test};
-use axum::body::Body;
-use axum::http::{Method as M, Request};
+use crate::body::Body;
+use http::{Method as M, Request};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use tenure_core::limits::ITEM_BYTES_MAX;

@@ -1,7 +1,7 @@
 //! Readiness of a server.
 
 use super::world::{World, test};
-use axum::http::Method;
+use http::Method;
 use tenure_core::ids::Slot;
 use tenure_core::machine::key::Key;
 use tenure_core::node::output::{Failure, NotReady, Reply};

@@ -4,7 +4,7 @@ use super::sockets::{hear, say, served};
 use super::world::{World, test};
 use crate::ask::{Ask, ask_there};
 use crate::{Keyring, Keyrings, Secure, serve};
-use axum::http::Method;
+use http::Method;
 use serde_json::Value;
 use std::net::SocketAddr;
 use std::sync::Arc;

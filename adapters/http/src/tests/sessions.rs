@@ -1,7 +1,7 @@
 //! Sessions, and re-entrant locks.
 
 use super::world::{Got, World, test};
-use axum::http::Method as M;
+use http::Method as M;
 use std::sync::Arc;
 use tenure_rt::spawn;
 

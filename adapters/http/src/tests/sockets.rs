@@ -2,8 +2,8 @@
 
 use super::world::{World, config, keyring, test};
 use crate::{ServeError, Served, check_address, serve};
-use axum::http::Method;
 use bytes::BytesMut;
+use http::Method;
 use prometheus::Registry;
 use std::net::SocketAddr;
 use std::time::Duration;

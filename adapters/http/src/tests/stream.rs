@@ -1,8 +1,8 @@
 //! Streams of events, read like a browser does.
 
 use super::world::{World, test};
-use axum::body::Body;
-use axum::http::{Method, Request};
+use crate::body::Body;
+use http::{Method, Request};
 use http_body_util::BodyExt;
 use serde_json::Value;
 use std::collections::VecDeque;

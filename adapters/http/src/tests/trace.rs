@@ -1,7 +1,7 @@
 //! Request IDs.
 
 use super::world::{World, test};
-use axum::http::Method;
+use http::Method;
 use tenure_core::node::output::{Failure, Reply};
 
 const LOCK: &str = "/v1/locks/a";

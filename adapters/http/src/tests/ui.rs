@@ -1,7 +1,7 @@
 //! The dashboard's files, as a browser gets them. `tests/ui` checks how they work.
 
 use super::world::{World, test};
-use axum::http::Method;
+use http::Method;
 use std::fs;
 use std::path::Path;
 

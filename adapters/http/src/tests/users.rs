@@ -2,9 +2,9 @@
 
 use super::world::{Got, World, test};
 use crate::routes::OPERATIONS;
-use axum::http::Method;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use http::Method;
 use std::collections::BTreeMap;
 use tenure_core::hash::hash64;
 

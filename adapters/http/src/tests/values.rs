@@ -1,7 +1,7 @@
 //! Values as programs and people write them.
 
 use super::world::{World, test};
-use axum::http::Method as M;
+use http::Method as M;
 use serde_json::Value;
 
 const JSON: &str = "content-type: application/json";

@@ -1,9 +1,9 @@
 //! Third parties check whether a grant holds.
 
 use super::world::{World, test};
-use axum::http::Method as M;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use http::Method as M;
 
 const VERIFY: &str = "/v1/locks/files/7:verify";
 

@@ -2,6 +2,7 @@
 
 use super::openapi::is_documented;
 use crate::answer_limit::AnswerLimit;
+use crate::body::{Body, Response};
 use crate::context::{AppState, WAIT_MARGIN};
 use crate::gateway::Gateway;
 use crate::handlers::snapshot::BINARY;
@@ -9,14 +10,15 @@ use crate::keyring::{Keyring, Keyrings};
 use crate::metrics::HttpMetrics;
 use crate::pages::Pages;
 use crate::pulse::Pulse;
-use crate::router::router;
+use crate::router::Router;
 use crate::secure::Secure;
+use crate::source::Source;
 use crate::survey::Survey;
+use crate::trace::TraceIds;
 use crate::turns::Turns;
-use axum::Router;
-use axum::body::{Body, to_bytes};
-use axum::http::{HeaderMap, Method, Request, StatusCode};
-use axum::response::Response;
+use bytes::Bytes;
+use http::{HeaderMap, Method, Request, StatusCode};
+use http_body_util::BodyExt as _;
 use prometheus::Registry;
 use std::collections::BTreeMap;
 use std::io;
@@ -39,7 +41,6 @@ use tenure_host::{
 use tenure_rt::net::Dialer;
 use tenure_rt::tls::Given;
 use tenure_rt::{block_on, clock, spawn};
-use tower::ServiceExt;
 
 /// A file that stands for each snapshot. The server does not look into it.
 const SNAPSHOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml");
@@ -230,7 +231,8 @@ impl World {
             dialer: Dialer::PLAIN,
             keyring: keyring(&Secrets::new([7; 32]), None),
             given: Given::default(),
-            metrics: Arc::new(HttpMetrics::new(registry)),
+            metrics: HttpMetrics::new(registry),
+            trace_ids: TraceIds::default(),
             survey: Survey::default(),
             pages: Pages::default(),
             answer_limit: AnswerLimit::new(),
@@ -242,7 +244,7 @@ impl World {
         Self {
             sender,
             gateway,
-            router: router(Arc::new(state)),
+            router: Router::Ready(Arc::new(state)),
         }
     }
 
@@ -265,16 +267,13 @@ impl World {
 
     /// Sends a request, and does not read the body of the answer yet.
     pub(super) async fn begin(&self, request: Request<Body>) -> Response {
-        let Ok(response) = self.router.clone().oneshot(request).await;
-        response
+        self.router.clone().serve(request, Source::default()).await
     }
 
     pub(super) async fn send(&self, request: Request<Body>) -> Got {
         let (method, uri) = (request.method().clone(), request.uri().clone());
         let (head, body) = self.begin(request).await.into_parts();
-        let bytes = to_bytes(body, 1 << 24)
-            .await
-            .expect("the body is in memory");
+        let bytes = bytes_of(body).await;
         let text = if head
             .headers
             .get("content-type")
@@ -329,6 +328,11 @@ impl World {
         });
         assert!(seen.await.is_some(), "the line never had {waiting}");
     }
+}
+
+/// Reads a body to its end.
+pub(super) async fn bytes_of(body: Body) -> Bytes {
+    body.collect().await.expect("it is complete").to_bytes()
 }
 
 pub(super) fn token(byte: u8) -> Token {
