@@ -3,7 +3,7 @@
 use crate::body::Response;
 use crate::cursor::{Cursors, LastLock};
 use crate::document::{
-    BlockerBody, JSON, ModeBody, document, documents, lossy, nonzero, ok, tagged, texts,
+    AsText, BlockerBody, JSON, ModeBody, document, documents, lossy, nonzero, ok, tagged, texts,
 };
 use crate::keys::to_hex;
 use http::{HeaderName, HeaderValue, StatusCode};
@@ -26,9 +26,9 @@ documents! {
     struct GrantBody<'a> of(grant: &'a Grant, token: &TokenText) {
         /// The name of the lock. For a claim on many locks this is the first one, by which the grant is
         /// renewed and released.
-        lock: String = grant.key().to_string(),
+        lock: AsText<&'a Key> = AsText(grant.key()),
         /// The secret with which the holder renews and releases the lock, in the header `Lock-Token`.
-        token: String = token.to_string(),
+        token: AsText<TokenText> = AsText(*token),
         /// The fence to send to your storage. It is greater than all earlier ones.
         fence: u64 = grant.fence.get(),
         /// The time to live, which each renewal restarts. null if the lock is not renewed: it has a
@@ -108,7 +108,7 @@ documents! {
         remaining_ms: Option<u64>,
         warnings: Vec<String>,
     ) {
-        lock: String = key.to_string(),
+        lock: AsText<Key> = AsText(key.clone()),
         fence: u64 = fence.get(),
         /// The time to live from now on.
         ttl_ms: u64,
@@ -133,7 +133,7 @@ documents! {
 
     /// A released grant, or one from which an entry was removed.
     struct ReleasedBody of(key: &Key, fence: Fence, already: bool, entered: u32) {
-        lock: String = key.to_string(),
+        lock: AsText<Key> = AsText(key.clone()),
         fence: u64 = fence.get(),
         /// The grant had ended before.
         already: bool,
@@ -143,7 +143,7 @@ documents! {
 
     /// The state of a lock.
     struct LockBody<'a> of(view: &'a LockView) {
-        lock: String = view.key.to_string(),
+        lock: AsText<&'a Key> = AsText(&view.key),
         #[schemars(extend("enum" = ["free", "kept", "delayed", "held"]))]
         state: &'static str = match (&*view.holders, &*view.delays) {
             ([], []) if view.waiting > 0 => "kept",
@@ -207,7 +207,7 @@ documents! {
 
     /// The version of the data on a lock after a change.
     struct WrittenBody of(key: &Key, version: Version) {
-        lock: String = key.to_string(),
+        lock: AsText<Key> = AsText(key.clone()),
         /// The version that the next writer has to name.
         version: String = version.to_string(),
     }

@@ -59,7 +59,7 @@ impl ClaimParams {
         let detail = "only a lock of a session can be re-entrant";
         refuse_if(reentrant && life != Life::Session, "reentrant", detail)?;
         // For a session people see the name that its client chose.
-        let unnamed = match self.session {
+        let unnamed = || match self.session {
             Some(_) => String::new(),
             None => context.holder(),
         };
@@ -68,7 +68,7 @@ impl ClaimParams {
             any: any::begin(context, &self, &locks)?,
             parts: locks,
             wait_ms: self.wait.map_or(0, Span::ms),
-            holder: Bytes::from(self.holder.unwrap_or(unnamed)),
+            holder: Bytes::from(self.holder.unwrap_or_else(unnamed)),
             reentrant,
             delay_ms: self.lock_delay.map_or(0, Span::ms),
             priority: self.priority.unwrap_or_default(),

@@ -4,16 +4,17 @@ use crate::source::Source;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http::header::AUTHORIZATION;
-use http::{HeaderMap, HeaderValue};
+use http::{HeaderMap, HeaderName, HeaderValue};
 use tenure_core::config::{KeyHash, Principal};
 
 /// The prefix of every API key. Other credentials are meant for a proxy in between, and are
 /// ignored.
 pub(crate) const KEY_PREFIX: &str = "tnr_";
+const ON_BEHALF_OF: HeaderName = HeaderName::from_static("on-behalf-of");
 
 /// The name of the service's own user, from the header `On-Behalf-Of`.
 pub(crate) fn on_behalf_of(headers: &HeaderMap) -> Option<Box<str>> {
-    let name = headers.get("on-behalf-of")?;
+    let name = headers.get(ON_BEHALF_OF)?;
     Some(String::from_utf8_lossy(name.as_bytes()).into())
 }
 

@@ -10,16 +10,16 @@ use crate::request::Head;
 use http::header::{ACCEPT_LANGUAGE, HOST, ORIGIN};
 use http::request::Parts;
 use http::uri::Authority;
-use http::{HeaderMap, Method};
+use http::{HeaderMap, HeaderName, Method};
 use std::net::IpAddr;
 use tenure_core::values::Address;
 use tenure_rt::tls::User;
 
 /// The header in which browsers say where the page of a request comes from (Fetch Metadata, W3C).
 /// No script can set or remove it.
-const SEC_FETCH_SITE: &str = "sec-fetch-site";
+const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 /// Browsers send both headers or neither. The `fetch` of Node.js sends only this one.
-const SEC_FETCH_MODE: &str = "sec-fetch-mode";
+const SEC_FETCH_MODE: HeaderName = HeaderName::from_static("sec-fetch-mode");
 
 /// Refuses changes for a page of another site. Its script could not read the answer, but does not
 /// need to. At a port without TLS this also refuses every request of a page whose host name was

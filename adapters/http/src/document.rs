@@ -3,8 +3,10 @@
 use crate::answer_limit::SMALL_BYTES_MAX;
 use crate::body::{Body, Response};
 use http::{HeaderName, HeaderValue, StatusCode, header};
-use serde::Serialize;
+use schemars::{JsonSchema, Schema, SchemaGenerator};
+use serde::{Serialize, Serializer};
 use std::borrow::Cow;
+use std::fmt::Display;
 use tenure_core::ids::{Fence, Slot};
 use tenure_core::machine::answer::Blocker;
 use tenure_core::machine::command::Mode;
@@ -81,7 +83,9 @@ pub(crate) fn of_kind(
     headers.insert(header::CONTENT_TYPE, kind);
     headers.insert(header::CACHE_CONTROL, NO_STORE);
     if let Some(slot) = slot {
-        headers.insert(LOCK_INDEX, slot.get().into());
+        // `HeaderValue::from` would allocate twice.
+        let index = HeaderValue::try_from(slot.get().to_string());
+        headers.insert(LOCK_INDEX, index.expect("digits are a header"));
     }
     response
 }
@@ -124,6 +128,30 @@ pub(crate) fn labelled(mut response: Response, is_stale: bool) -> Response {
         response.headers_mut().insert("tenure-stale", label);
     }
     response
+}
+
+/// A value that documents have as a string. Its text goes straight into the document.
+#[derive(PartialEq)]
+pub(crate) struct AsText<T>(pub(crate) T);
+
+impl<T: Display> Serialize for AsText<T> {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.collect_str(&self.0)
+    }
+}
+
+impl<T> JsonSchema for AsText<T> {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        String::schema_name()
+    }
+
+    fn json_schema(schemas: &mut SchemaGenerator) -> Schema {
+        String::json_schema(schemas)
+    }
 }
 
 pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {

@@ -72,10 +72,14 @@ impl<'a> RawField<'a> {
     }
 }
 
+/// A JSON string. It is copied only if it has escapes.
+#[derive(Deserialize)]
+struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
+
 /// The text of a JSON string, number or boolean.
 pub(crate) fn scalar(raw: &RawValue) -> Option<Cow<'_, str>> {
     match raw.get().as_bytes().first()? {
-        b'"' => string(raw).map(Cow::Owned),
+        b'"' => serde_json::from_str(raw.get()).ok().map(|Text(text)| text),
         b'{' | b'[' | b'n' => None,
         _ => Some(Cow::Borrowed(raw.get())),
     }
@@ -88,7 +92,7 @@ pub(crate) fn string(raw: &RawValue) -> Option<String> {
 
 /// The members of a JSON object in their order, with duplicates. A map would keep only the last one
 /// of a name.
-pub(crate) struct Members<'a>(pub(crate) Vec<(String, &'a RawValue)>);
+pub(crate) struct Members<'a>(pub(crate) Vec<(Cow<'a, str>, &'a RawValue)>);
 
 impl<'a> Members<'a> {
     /// The members of `json`. What is no object has none.
@@ -125,8 +129,8 @@ impl<'de> Deserialize<'de> for Members<'de> {
 
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
                 let mut members = Vec::new();
-                while let Some(member) = map.next_entry()? {
-                    members.push(member);
+                while let Some((Text(name), value)) = map.next_entry()? {
+                    members.push((name, value));
                 }
                 Ok(Members(members))
             }
@@ -218,21 +222,31 @@ fn each_pair(text: &[u8], place: &'static str, set: Setter<'_>) -> Result<(), Pr
         let equals = pair.iter().position(|byte| *byte == b'=');
         let (name, value) = pair.split_at(equals.unwrap_or(pair.len()));
         let value = value.strip_prefix(b"=").unwrap_or_default();
-        let plain = |part: &[u8]| {
-            // A form encodes a space as `+`.
-            let spaced = |byte: &u8| if *byte == b'+' { b' ' } else { *byte };
-            let spaced: Vec<u8> = part.iter().map(spaced).collect();
-            let plain = unescape(&spaced).map(Cow::into_owned);
-            plain.map_err(|detail| Problem::bad_value(place, detail))
-        };
+        let plain = |part| unescape_form(part).map_err(|detail| Problem::bad_value(place, detail));
         let (name, value) = (plain(name)?, plain(value)?);
-        set(&name, RawField::Text(value.into()))?;
+        set(&name, RawField::Text(value))?;
     }
     Ok(())
 }
 
+/// Like [`unescape`], for a form, which encodes a space as `+`.
+fn unescape_form(part: &[u8]) -> Result<Cow<'_, str>, &'static str> {
+    if !part.contains(&b'+') {
+        return unescape(part);
+    }
+    let spaced = |byte: &u8| if *byte == b'+' { b' ' } else { *byte };
+    let spaced: Vec<u8> = part.iter().map(spaced).collect();
+    Ok(Cow::Owned(unescape(&spaced)?.into_owned()))
+}
+
 /// Decodes the escapes of an address, or returns what is wrong with them.
 pub(crate) fn unescape(part: &[u8]) -> Result<Cow<'_, str>, &'static str> {
+    const NOT_TEXT: &str = "it is not valid UTF-8";
+    if !part.contains(&b'%') {
+        return str::from_utf8(part)
+            .map(Cow::Borrowed)
+            .map_err(|_| NOT_TEXT);
+    }
     let mut after_signs = part.split(|byte| *byte == b'%').skip(1);
     let is_escape = |rest: &[u8]| {
         let digits = rest.get(..2);
@@ -242,5 +256,5 @@ pub(crate) fn unescape(part: &[u8]) -> Result<Cow<'_, str>, &'static str> {
         return Err("two hex digits must follow each %; write %25 for the sign itself");
     }
     let text = percent_decode(part).decode_utf8();
-    text.map_err(|_| "it is not valid UTF-8")
+    text.map_err(|_| NOT_TEXT)
 }

@@ -25,7 +25,7 @@ pub(crate) fn of_path(raw: &str) -> Result<Key, Problem> {
     let bad = |detail: String| Problem::bad_value("path", detail);
     let text = unescape(raw.as_bytes()).map_err(|detail| bad(detail.to_owned()))?;
     let mut parts = raw.split('/').map(|part| unescape(part.as_bytes()));
-    if parts.any(|part| part.is_ok_and(|part| part == "." || part == "..")) {
+    if text.contains('.') && parts.any(|part| part.is_ok_and(|part| part == "." || part == "..")) {
         let detail = "clients and proxies remove `.` and `..` from an address, which would name another lock: \
                       write the `/` beside them as %2F";
         return Err(bad(detail.to_owned()));
@@ -75,7 +75,7 @@ fn each_pair<T>(
         return Err(Problem::bad_value(field, shape));
     };
     let typed = pairs.into_iter().map(|(name, pair)| match read(pair) {
-        Ok(value) => Ok((name, value)),
+        Ok(value) => Ok((name.into_owned(), value)),
         Err(what) => {
             let name: String = name.chars().take(64).collect();
             Err(Problem::bad_value(format!("{field}.{name}"), what))

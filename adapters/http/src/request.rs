@@ -75,7 +75,11 @@ pub(crate) fn only<'a>(
     headers: &'a HeaderMap,
     name: &'static str,
 ) -> Result<Option<&'a HeaderValue>, Problem> {
-    let mut values = headers.get_all(name).iter();
+    // To compare a few names is faster than to parse and hash this one.
+    let named = headers
+        .iter()
+        .filter(|(it, _)| it.as_str().eq_ignore_ascii_case(name));
+    let mut values = named.map(|(_, value)| value);
     let value = values.next();
     match values.next() {
         Some(_) => Err(Problem::twice(name)),

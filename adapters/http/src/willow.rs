@@ -42,7 +42,7 @@ pub(crate) fn checked_pairs(json: &RawValue) -> Option<&RawValue> {
     let pairs = Members::of(json).only("KeyValues")?;
     let Members(members) = Members::of(pairs);
     // A pair may have this name too. Its members are no objects.
-    let is_pair = |(_, value): &(String, &RawValue)| value.get().starts_with('{');
+    let is_pair = |(_, value): &(_, &RawValue)| value.get().starts_with('{');
     members.iter().any(is_pair).then_some(pairs)
 }
 
