@@ -1,9 +1,10 @@
 /* A library to preload. Each sync takes as many milliseconds as the file $SLOW_DISK says at the moment, and no
- * time without that file. Nothing is synced, so the machine's own disk does not matter. A read at an offset hangs while
- * the file $HUNG_READS exists, and adds a byte to it. */
+ * time without that file. Nothing is synced, so the machine's own disk does not matter. A read, at an offset or into a mapping, hangs
+ * while the file $HUNG_READS exists, and adds a byte to it. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
@@ -37,7 +38,7 @@ int fdatasync(int fd) {
 
 int fsync(int fd) { return fdatasync(fd); }
 
-ssize_t pread64(int fd, void *bytes, size_t len, off_t offset) {
+static void wait_for_disk(void) {
     const char *path = getenv("HUNG_READS");
     int hung = open(path, O_WRONLY | O_APPEND);
     if (hung >= 0) {
@@ -49,5 +50,16 @@ ssize_t pread64(int fd, void *bytes, size_t len, off_t offset) {
             usleep(10000);
         }
     }
+}
+
+ssize_t pread64(int fd, void *bytes, size_t len, off_t offset) {
+    wait_for_disk();
     return syscall(SYS_pread64, fd, bytes, len, offset);
+}
+
+int madvise(void *start, size_t len, int advice) {
+    if (advice == MADV_WILLNEED) {
+        wait_for_disk();
+    }
+    return (int)syscall(SYS_madvise, start, len, advice);
 }

@@ -310,8 +310,7 @@ impl Disk {
 
     fn check_names(&self) -> Result<(), DiskError> {
         self.superblock_file.check_in_place()?;
-        let segment = self.segments.path(self.active.number());
-        check_in_place((self.active.file(), &segment))?;
+        check_in_place(self.active.place())?;
         self.end_file.check_in_place()
     }
 
@@ -327,12 +326,11 @@ impl Disk {
         if group.segment != self.active.number() {
             let (number, file) = self.spares.take()?;
             assert!(number == group.segment, "segments are used in their order");
-            let next = Active::new(number, file);
+            let next = Active::new(number, file, &self.segments);
             previous = Some(std::mem::replace(&mut self.active, next));
         }
         self.shared.set_unsynced(Some(group.clone()));
         Ok(GroupWrite {
-            path: self.segments.path(group.segment),
             group,
             segment: self.active.clone(),
             previous,

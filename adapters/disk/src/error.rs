@@ -136,9 +136,12 @@ pub enum DiskError {
 
 impl DiskError {
     /// For `map_err` after a system call on `path`.
-    pub(crate) fn io(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self + use<> {
-        let path = path.to_owned();
-        move |error| Self::Io { doing, path, error }
+    pub(crate) fn io(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
+        move |error| Self::Io {
+            doing,
+            path: path.to_owned(),
+            error,
+        }
     }
 
     /// For `map_err` after a check of the log in `dir`.

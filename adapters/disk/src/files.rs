@@ -84,7 +84,7 @@ impl Files {
         Ok(())
     }
 
-    /// Waits until everything that was written to a file, or stored into its mapping, is durable.
+    /// Waits until everything that was written to a file is durable.
     pub(crate) fn sync(&self, (file, path): (&File, &Path)) -> Result<(), DiskError> {
         file.sync_data().map_err(DiskError::io(SYNCED, path))?;
         self.tell(|| FileEvent::FileSynced(path.to_owned()));

@@ -6,7 +6,6 @@ use crate::end_file::EndFile;
 use crate::error::DiskError;
 use crate::files::{Files, check_in_place};
 use crate::lock::DirectoryLock;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
 use tenure_core::ids::RecordNo;
@@ -25,9 +24,8 @@ pub struct Sealed {
 pub(crate) struct GroupWrite {
     pub(crate) group: WriteGroup,
     pub(crate) segment: Active,
-    /// The segment before, if this group leaves it. Unmapping it may wait for the disk too.
+    /// The segment before, if this group leaves it. Closing it may wait for the disk too.
     pub(crate) previous: Option<Active>,
-    pub(crate) path: PathBuf,
     pub(crate) end: LogEnd,
     pub(crate) end_file: Arc<EndFile>,
     pub(crate) files: Files,
@@ -60,14 +58,13 @@ impl Sealed {
 
 impl GroupWrite {
     fn run(&self, shared: &DiskState) -> Result<(), DiskError> {
-        let (group, place) = (&self.group, (self.segment.file(), &*self.path));
+        let (group, place @ (_, path)) = (&self.group, self.segment.place());
         if self.previous.is_some() {
             check_in_place(place)?;
         }
         let stored = self.segment.store(group);
-        stored.map_err(DiskError::io("written", &self.path))?;
-        self.files
-            .stored(&self.path, group.offset, group.bytes.clone());
+        stored.map_err(DiskError::io("written", path))?;
+        self.files.stored(path, group.offset, group.bytes.clone());
         let began = Instant::now();
         self.files.sync(place)?;
         let bytes = u64::try_from(group.bytes.len()).unwrap_or(u64::MAX);

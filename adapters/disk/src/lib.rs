@@ -11,11 +11,8 @@
 //! ```
 //!
 //! [`Disk`] runs the core's log writer. It gathers records, writes a whole group to the active
-//! segment, stores the group's first eight bytes through a mapping, which makes the group valid,
-//! and syncs it with one `fdatasync`. A segment is filled with zeros and synced before it is
-//! mapped. So no store can meet a hole on a full disk, which would be a SIGBUS and not an error.
-//! Files are never truncated, and never grow while they are mapped. Recovery reads with `pread`, so
-//! an unreadable sector is an error too.
+//! segment, and syncs it with one `fdatasync`. A segment is filled with zeros and synced before it is
+//! used, and never changes its length. Replay and catch-up read the log through mappings.
 //!
 //! Calls that wait for the disk belong to values that another thread can run: [`Sealed`],
 //! [`SuperblockWriter`], [`LogRead`] and [`Truncation`].

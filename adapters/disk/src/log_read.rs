@@ -34,25 +34,24 @@ impl LogRead {
                 Some((last, file)) if last == number => file,
                 Some(_) | None => self.segments.open(number)?,
             };
-            let bytes = self.read(&piece, &file)?;
-            let taken = self.plan.take(&piece, &bytes);
-            taken.map_err(DiskError::damaged(&self.dir))?;
+            self.read(&piece, &file)?;
             open = Some((number, file));
         }
         Ok(self.plan.finish())
     }
 
-    fn read(&self, piece: &Piece, file: &File) -> Result<Vec<u8>, DiskError> {
+    fn read(&mut self, piece: &Piece, file: &File) -> Result<(), DiskError> {
         let (number, end) = (piece.segment, piece.offset + piece.len);
         // That group is the last one of the log, so it is the end of its piece.
         let unsynced = self.unsynced.as_ref();
         let tail = unsynced.filter(|group| group.segment == number && group.offset < end);
         let len = tail.map_or(piece.len, |group| group.offset.saturating_sub(piece.offset));
-        let mut bytes = self.segments.read(number, file, piece.offset, len)?;
-        if let Some(group) = tail {
+        let synced = self.segments.read(number, file, piece.offset, len)?;
+        let joined = tail.map(|group| {
             let from = piece.offset.saturating_sub(group.offset);
-            bytes.extend_from_slice(&group.bytes[from as usize..]);
-        }
-        Ok(bytes)
+            [&synced, &group.bytes[from as usize..]].concat()
+        });
+        let taken = self.plan.take(piece, joined.as_deref().unwrap_or(&synced));
+        taken.map_err(DiskError::damaged(&self.dir))
     }
 }

@@ -1,56 +1,114 @@
-//! The only file with unsafe code: a mapped segment, into which the first eight bytes of a group
-//! are stored. They make the group valid.
+//! The only file with unsafe code: a part of a segment, mapped for reading. Replay and catch-up check
+//! records in the page cache, and copy only the entries that they keep. So the node's thread never
+//! touches a mapping, and never waits for a page fault in one.
 //!
-//! The other bytes of a group are written by a system call (see [`crate::active`]). A store to a
-//! page that the kernel has reclaimed would first read it from the disk, on the caller's thread. It
-//! would also leave large folios around the page, and each later sync would write all their bytes.
+//! Groups are written by system calls. A store through a mapping would cost a page fault for each
+//! group, and would first read a page that the kernel has reclaimed.
 //!
 //! # Why this is sound
 //!
-//! A mapping is sound as long as nothing changes the file's length, or its bytes behind the back of
-//! a reference into the mapping.
+//! A mapping is sound as long as nothing changes the file's length, or the mapped bytes.
 //! - *Length.* A segment is made at its full length under another name, and renamed after it was
-//!   synced. Nothing truncates or extends it afterwards. So no page of the mapping is beyond the
-//!   end of the file, and none is a hole: every block was written once.
-//! - *Bytes.* No reference into the mapping outlives [`Mapping::store`], which makes one store
-//!   through the only `&mut`. So none exists while the file is written to. The lock on `LOCK`,
-//!   which is held as long as any mapping lives, keeps out other processes of Tenure. A root user
-//!   can still change the file by hand. Then the bytes differ, but no reference dangles: nothing
-//!   reads through the mapping.
-//! - *Lifetime.* `MmapMut` unmaps when it is dropped, and no slice of it leaves this file.
+//!   synced. Nothing truncates or extends it afterwards.
+//! - *Bytes.* A start drops each mapping before it writes to the log. Later only synced groups are
+//!   mapped, which are never written again. The lock on `LOCK` keeps out other processes of Tenure,
+//!   and a reader without that lock takes a [copy](Mapping::copy).
 #![expect(unsafe_code, reason = "a file can't be mapped without it")]
 
-use memmap2::MmapMut;
+use memmap2::{Advice, Mmap, MmapMut, MmapOptions};
 use std::fs::File;
 use std::io;
-use std::sync::atomic::{Ordering, fence};
+use std::ops::Deref;
+use std::os::unix::fs::FileExt;
 
-/// A mapped segment, which is only written to.
-pub(crate) struct Mapping {
-    map: MmapMut,
-}
+/// Linux cuts a request to read ahead to the device's window, which by default is at least this.
+const READ_AHEAD_BYTES: usize = 128 << 10;
+
+/// Bytes of a segment that were read from the disk without an error.
+pub(crate) struct Mapping(Mmap);
 
 impl Mapping {
-    /// Maps the whole `file`. Each of its bytes was written and synced before.
-    pub(crate) fn new(file: &File) -> io::Result<Self> {
-        // SAFETY: see the head of this file.
-        let map = unsafe { MmapMut::map_mut(file)? };
-        Ok(Self { map })
+    /// Maps `len` bytes at `offset`, which nothing changes while the mapping lives.
+    ///
+    /// An access to an unreadable page would end the process with SIGBUS. So all pages are read first,
+    /// by `MADV_POPULATE_READ`. If that fails, or the kernel is older than 5.14, a copy gives the bytes
+    /// or the cause. The signal remains possible if another program shortens the file, or if a page is
+    /// reclaimed and then unreadable.
+    pub(crate) fn new(file: &File, offset: u64, len: usize) -> io::Result<Self> {
+        Self::populated(file, offset, len).or_else(|_| Self::copy(file, offset, len))
     }
 
-    /// Stores the first eight bytes of the group at `offset`. All its other bytes are in the page
-    /// cache already.
-    pub(crate) fn store(&mut self, offset: usize, word: [u8; 8]) {
-        assert!(
-            offset < self.map.len() && offset.is_multiple_of(4096),
-            "a group lies in its segment, at a sector's start"
-        );
-        let end = offset + 8;
-        let place = self.map[offset..end].as_mut_ptr().cast::<u64>();
-        fence(Ordering::Release);
-        // SAFETY: `place` points at eight bytes of the mapping, which is borrowed mutably. It is
-        // aligned, since mappings begin at a page and `offset` is a multiple of 4096. The write is
-        // volatile, so that it is one store that is not split.
-        unsafe { place.write_volatile(u64::from_ne_bytes(word)) };
+    /// Reads the same bytes into memory of their own.
+    pub(crate) fn copy(file: &File, offset: u64, len: usize) -> io::Result<Self> {
+        let mut map = MmapMut::map_anon(len)?;
+        file.read_exact_at(&mut map, offset)?;
+        map.make_read_only().map(Self)
+    }
+
+    fn populated(file: &File, offset: u64, len: usize) -> io::Result<Self> {
+        // SAFETY: see the head of this file.
+        let map = unsafe { MmapOptions::new().offset(offset).len(len).map(file)? };
+        // Reading around a fault would leave large folios, and each later sync would write a whole one.
+        map.advise(Advice::Random)?;
+        for at in (0..len).step_by(READ_AHEAD_BYTES) {
+            map.advise_range(Advice::WillNeed, at, READ_AHEAD_BYTES.min(len - at))?;
+        }
+        map.advise(Advice::PopulateRead)?;
+        Ok(Self(map))
+    }
+}
+
+impl Deref for Mapping {
+    type Target = [u8];
+
+    fn deref(&self) -> &[u8] {
+        &self.0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Mapping;
+    use std::fs::File;
+    use std::io::{ErrorKind, Write};
+    use std::os::unix::fs::FileExt;
+
+    fn file_of(bytes: &[u8]) -> File {
+        let mut file = tempfile::tempfile().expect("there is a temporary folder");
+        file.write_all(bytes).expect("it has room");
+        file
+    }
+
+    #[test]
+    fn a_mapping_shares_the_page_cache_and_a_copy_does_not() {
+        let bytes: Vec<u8> = (0..=250).cycle().take(300 << 10).collect();
+        let file = file_of(&bytes);
+        let mapped = Mapping::new(&file, 4096, 200 << 10).expect("it is readable");
+        let copy = Mapping::copy(&file, 4096, 200 << 10).expect("it is readable");
+        assert_eq!(*mapped, bytes[4096..204 << 10]);
+        let maps = std::fs::read_to_string("/proc/self/maps").expect("this is Linux");
+        let is_shared = |mapping: &Mapping| {
+            let start = format!("{:x}-", mapping.as_ptr().addr());
+            let mut lines = maps.lines();
+            lines.any(|line| line.starts_with(&start) && line.contains(" r--s "))
+        };
+        assert!(is_shared(&mapped) && !is_shared(&copy));
+        drop(mapped);
+        file.write_all_at(b"later", 4096).expect("it is writable");
+        assert_eq!(*copy, bytes[4096..204 << 10]);
+    }
+
+    /// An access to such a page raises SIGBUS, as one to a damaged sector does.
+    #[test]
+    fn a_page_behind_the_end_is_an_error_and_no_signal() {
+        let mapped = Mapping::new(&file_of(&[1; 4096]), 0, 1 << 20);
+        let error = mapped.err().expect("the file is too short");
+        assert_eq!(error.kind(), ErrorKind::UnexpectedEof);
+    }
+
+    #[test]
+    fn an_empty_file_has_no_bytes() {
+        let mapped = Mapping::new(&file_of(&[]), 0, 0).expect("nothing is to be read");
+        assert!(mapped.is_empty());
     }
 }

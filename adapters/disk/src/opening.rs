@@ -327,7 +327,7 @@ impl Opening {
         let end_file = EndFile::open(&self.dir, reached, files.clone())?;
         let (recovered, writer) = log.tail.done();
         let number = writer.segment();
-        let active = Active::new(number, self.segments.open(number)?);
+        let active = Active::new(number, self.segments.open(number)?, &self.segments);
         let (segments, sizes) = (self.segments.clone(), self.options.sizes);
         let spares = Spares::new(segments, sizes, number.next(), found, self.shared.clone());
         *self.shared.superblock() = Some(self.superblock);
@@ -415,12 +415,11 @@ fn recover(
         if number != next {
             return Err(damaged(recovery.hole(next)));
         }
-        let mut bytes = segments.read_from_disk(number)?;
-        if has_only_stray_bytes(&bytes) {
-            bytes.fill(0);
-            to_erase.push(number);
-        }
-        recovery.segment(number, &bytes).map_err(damaged)?;
+        let bytes = segments.read_from_disk(number)?;
+        let erased = has_only_stray_bytes(&bytes).then(|| vec![0; bytes.len()]);
+        to_erase.extend(erased.is_some().then_some(number));
+        let bytes = erased.as_deref().unwrap_or(&bytes);
+        recovery.segment(number, bytes).map_err(damaged)?;
     }
     let tail = recovery.finish().map_err(damaged)?;
     Ok(ReadLog { tail, to_erase })

@@ -1,17 +1,15 @@
 //! The files of the log.
 //!
 //! Each is filled with zeros and synced before it is used. Extents that are only preallocated must
-//! be converted at their first write, which makes each sync write more. A store through the mapping
-//! into a hole would end the process with SIGBUS on a full disk. Writes are synced by `fdatasync`:
-//! `msync` costs the same and needs a reference into the mapping.
+//! be converted at their first write, which makes each sync write more.
 
 use crate::counters::free_in;
 use crate::error::DiskError;
 use crate::files::{self, Files, advise};
+use crate::mapping::Mapping;
 use rustix::fs::Advice;
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -161,7 +159,7 @@ impl Segments {
     /// are marked clean although their bytes never reached the disk (Rebello et al., "Can
     /// Applications Recover from fsync Failures?", ATC 2020). Pages that a killed process left
     /// dirty are written first.
-    pub(crate) fn read_from_disk(&self, number: SegmentNo) -> Result<Vec<u8>, DiskError> {
+    pub(crate) fn read_from_disk(&self, number: SegmentNo) -> Result<Mapping, DiskError> {
         let path = self.path(number);
         let file = self.open(number)?;
         if !self.files.is_read_only() {
@@ -178,12 +176,15 @@ impl Segments {
         file: &File,
         offset: u64,
         len: u64,
-    ) -> Result<Vec<u8>, DiskError> {
-        let io = || DiskError::io("read", &self.path(number));
-        let len = usize::try_from(len).map_err(|error| io()(io::Error::other(error)))?;
-        let mut bytes = vec![0; len];
-        file.read_exact_at(&mut bytes, offset).map_err(io())?;
-        Ok(bytes)
+    ) -> Result<Mapping, DiskError> {
+        let failed = |error| DiskError::io("read", &self.path(number))(error);
+        let len = usize::try_from(len).map_err(|error| failed(io::Error::other(error)))?;
+        // Beside a reader that changes nothing, a server may start and write.
+        let read = match self.files.is_read_only() {
+            true => Mapping::copy(file, offset, len),
+            false => Mapping::new(file, offset, len),
+        };
+        read.map_err(failed)
     }
 
     /// Writes zeros to a part of a segment that is not mapped, and syncs it.

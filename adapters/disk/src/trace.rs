@@ -18,7 +18,7 @@ pub enum FileEvent {
     },
     /// An empty file was created.
     Created(PathBuf),
-    /// Bytes were written to a file that is not mapped.
+    /// Other bytes were written to a file.
     Written {
         /// The file.
         path: PathBuf,
@@ -27,7 +27,7 @@ pub enum FileEvent {
         /// The written bytes.
         bytes: Bytes,
     },
-    /// Everything that was written to the file, or stored into it, was synced.
+    /// Everything that was written to the file was synced.
     FileSynced(PathBuf),
     /// A file was renamed.
     Renamed {

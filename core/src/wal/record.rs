@@ -13,7 +13,7 @@
 //! without its two checksums. It detects a valid record in the wrong place.
 //!
 //! The first eight bytes are never all zero. A group is stored with them last, so recovery
-//! recognizes a group that was only partly stored when one of its pages was written back.
+//! recognizes a group that was only partly stored.
 
 use super::bytes::{crc_over, get_ballot, part, put_ballot, round_up, u64_of, usize_of};
 use super::damage::{Problem, check_field};

@@ -179,8 +179,8 @@ fn every_image_of_a_segments_first_group_is_recovered() {
     }
 }
 
-/// Stores that were interrupted in the middle of an atom: a page of a mapping was written back
-/// while the group was being copied into it. The first eight bytes are stored last.
+/// Stores that were interrupted in the middle of an atom: the process was killed while the kernel
+/// copied the group. The first eight bytes are stored last.
 #[test]
 fn a_group_whose_stores_were_cut_off_is_dropped() {
     let mut log = Log::new();

@@ -9,7 +9,6 @@ use super::segment::{FILLER, SegmentHeader};
 use super::{ATOM_BYTES, LogIdentity, SECTOR_BYTES, Sizes};
 use crate::ids::{Boot, Epoch, Lsn, RecordNo, SegmentNo, Slot};
 use crate::replica::record::Record;
-use alloc::vec;
 use alloc::vec::Vec;
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -21,8 +20,8 @@ pub struct WriteGroup {
     pub segment: SegmentNo,
     /// The offset in the segment, a multiple of [`SECTOR_BYTES`].
     pub offset: u64,
-    /// The bytes to store. Their length is a multiple of [`SECTOR_BYTES`]. If they are stored
-    /// through a mapping, the first eight must be stored last (see [`WriteGroup::halves`]).
+    /// The bytes to store. Their length is a multiple of [`SECTOR_BYTES`]. The first eight must be
+    /// stored last (see [`WriteGroup::halves`]).
     pub bytes: Bytes,
     /// The last record that is durable once the group is synced.
     pub through: RecordNo,
@@ -133,7 +132,7 @@ impl Writer {
             sizes,
             at,
             through: RecordNo::default(),
-            gathered: BytesMut::zeroed(SECTOR_BYTES),
+            gathered: empty_group(),
             heads: Vec::new(),
             index,
             opened: false,
@@ -305,7 +304,7 @@ impl Writer {
     fn close(&mut self) -> WriteGroup {
         let opens = self.choose_place();
         self.opened = opens;
-        let mut bytes = core::mem::replace(&mut self.gathered, BytesMut::zeroed(SECTOR_BYTES));
+        let mut bytes = core::mem::replace(&mut self.gathered, empty_group());
         let heads = core::mem::take(&mut self.heads);
         let mut chain = self.at.end.chain;
         let mut bytes = if opens {
@@ -399,6 +398,13 @@ impl Writer {
     }
 }
 
+/// The place for a segment's header, with room for a usual group behind it.
+fn empty_group() -> BytesMut {
+    let mut bytes = BytesMut::with_capacity(3 * SECTOR_BYTES);
+    bytes.resize(SECTOR_BYTES, 0);
+    bytes
+}
+
 /// Fills in the headers of a group's records, in order.
 struct Placing {
     seed: u32,
@@ -452,11 +458,9 @@ impl Placing {
         } else {
             gap
         };
-        self.add(
-            bytes,
-            RecordHeader::of(RecordKind::Pad),
-            &vec![FILLER; gap - HEAD_BYTES],
-        );
+        const FILL: &[u8] = &[FILLER; SECTOR_BYTES];
+        let (payload, _) = FILL.split_at(gap - HEAD_BYTES);
+        self.add(bytes, RecordHeader::of(RecordKind::Pad), payload);
     }
 }
 
