@@ -32,7 +32,7 @@ pub(super) struct DeferredSync {
     /// When the first of these records came.
     since: HostTime,
     last_accept: HostTime,
-    /// The entries that came in quick succession.
+    /// The entries that came in quick succession, since an attempt began or ended.
     streak: u32,
     /// How many attempts in a row have ended early.
     failures: u32,
@@ -47,9 +47,14 @@ pub(super) struct DeferredSync {
 impl DeferredSync {
     /// When the records must go to the disk: soon after the first, or when a decision is overdue.
     pub(super) fn wake_at(&self) -> Option<HostTime> {
-        let timeout = (self.prompt_time? * 3).max(TIMEOUT_MIN);
-        let overdue = self.probe.map_or(HostTime::MAX, |(_, at)| at.plus(timeout));
+        let overdue = self.overdue_at()?;
         (!self.records.is_empty()).then(|| overdue.min(self.since.plus(DELAY_MAX)))
+    }
+
+    /// While records are deferred, when the oldest undecided entry counts as waiting for them.
+    fn overdue_at(&self) -> Option<HostTime> {
+        let timeout = (self.prompt_time? * 3).clamp(TIMEOUT_MIN, DELAY_MAX);
+        Some(self.probe.map_or(HostTime::MAX, |(_, at)| at.plus(timeout)))
     }
 
     /// Counts an entry that a leader has sent. `streak_min` of them in quick succession begin an attempt.
@@ -61,24 +66,26 @@ impl DeferredSync {
         self.probe.get_or_insert((slot, now));
         self.streak = self.streak.saturating_add(1);
         let needed = streak_min << self.failures;
-        if self.prompt_time.is_some() {
-            if self.streak / 2 > needed {
-                self.failures = 0;
-            }
-        } else if self.streak > needed && self.decision_time <= DELAY_MAX / 2 {
-            self.prompt_time = Some(self.decision_time);
+        if self.prompt_time.is_none() && self.streak > needed && self.decision_time <= DELAY_MAX / 2
+        {
+            (self.streak, self.prompt_time) = (1, Some(self.decision_time));
         }
     }
 
-    fn on_decided(&mut self, decided: Slot, now: HostTime) {
-        let Some((_, at)) = self.probe.take_if(|(slot, _)| *slot <= decided) else {
-            return;
-        };
-        let sample = now.since(at).min(DELAY_MAX);
-        self.decision_time = (self.decision_time * (MEAN_OVER - 1) + sample) / MEAN_OVER;
+    /// Notes that all slots up to `decided` are decided, and ends an attempt that delays decisions.
+    fn on_progress(&mut self, decided: Slot, now: HostTime) {
+        if let Some((_, at)) = self.probe.take_if(|(slot, _)| *slot <= decided) {
+            let sample = now.since(at).min(DELAY_MAX);
+            self.decision_time = (self.decision_time * (MEAN_OVER - 1) + sample) / MEAN_OVER;
+        }
         let is_slower = |prompt: Duration| self.decision_time > prompt * 5 / 4;
-        if self.prompt_time.is_some_and(is_slower) {
-            self.failures = (self.failures + 1).min(FAILURES_MAX);
+        if self.prompt_time.is_some_and(is_slower) || self.overdue_at().is_some_and(|at| at <= now)
+        {
+            // If this follower is needed, that shows at once. A later rise is mostly one of the load.
+            self.failures = match self.streak > MEAN_OVER {
+                true => 0,
+                false => (self.failures + 1).min(FAILURES_MAX),
+            };
             self.stop();
         }
     }
@@ -109,7 +116,7 @@ impl Replica {
 
     /// Gives the deferred records to the disk, if they may wait no longer.
     pub(super) fn flush_deferred(&mut self, out: &mut Vec<Effect>) {
-        self.deferred.on_decided(self.log.decided(), self.now);
+        self.deferred.on_progress(self.log.decided(), self.now);
         if self.deferred.streak > 0 && !self.is_spare_voter() {
             self.deferred.stop();
         }
@@ -137,5 +144,28 @@ impl Replica {
             (*node == leader || *node < me) && self.hears(peer) && is_healthy
         };
         self.voting_peers().filter(is_prompt).count() >= self.config.quorum()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// One client, and no other follower that answers in time.
+    #[test]
+    fn a_follower_that_is_needed_tries_less_and_less_often() {
+        for sync in [200, 1000, 1500, 2400].map(Duration::from_micros) {
+            let (mut follower, mut now, mut delayed) = (DeferredSync::default(), HostTime::ZERO, 0);
+            for slot in (1..=4000).map(Slot::new) {
+                follower.on_accepted(slot, now, 64);
+                if let Some(overdue) = follower.overdue_at() {
+                    (now, delayed) = (overdue, delayed + 1);
+                    follower.on_progress(slot.before(), now);
+                }
+                now = now.plus(sync);
+                follower.on_progress(slot, now);
+            }
+            assert_eq!(delayed, 5, "{sync:?}");
+        }
     }
 }
