@@ -41,7 +41,7 @@ enum Step {
 pub struct FairQueue<T> {
     /// The lanes that have items, which are numbered by arrival.
     lanes: BTreeMap<Lane, VecDeque<(u64, T)>>,
-    /// The same lanes, by the number of their first item.
+    /// The same lanes, by the number of their first item. Empty while there is only one, as is usual.
     firsts: BTreeMap<u64, Lane>,
     arrivals: u64,
     len: usize,
@@ -84,10 +84,15 @@ impl<T> FairQueue<T> {
     /// Adds an item to the end of its lane.
     pub fn push(&mut self, lane: Lane, item: T) {
         let items = self.lanes.entry(lane).or_default();
-        if items.is_empty() {
+        items.push_back((self.arrivals, item));
+        if items.len() == 1 && self.lanes.len() > 1 {
+            if self.firsts.is_empty() {
+                let first =
+                    |(lane, items): (&Lane, &VecDeque<(u64, T)>)| Some((items.front()?.0, *lane));
+                self.firsts.extend(self.lanes.iter().filter_map(first));
+            }
             self.firsts.insert(self.arrivals, lane);
         }
-        items.push_back((self.arrivals, item));
         self.arrivals += 1;
         self.len += 1;
     }
@@ -117,11 +122,15 @@ impl<T> FairQueue<T> {
         }
         let items = self.lanes.get_mut(&lane)?;
         let (number, item) = items.pop_front()?;
-        self.firsts.remove(&number);
-        if let Some((next, _)) = items.front() {
-            self.firsts.insert(*next, lane);
-        } else {
+        let next = items.front().map(|(next, _)| *next);
+        if next.is_none() {
             self.lanes.remove(&lane);
+        }
+        if self.lanes.len() > 1 {
+            self.firsts.remove(&number);
+            self.firsts.extend(next.map(|next| (next, lane)));
+        } else if !self.firsts.is_empty() {
+            self.firsts.clear();
         }
         self.len -= 1;
         Some(item)
@@ -131,7 +140,8 @@ impl<T> FairQueue<T> {
     fn next_lane(&self) -> Option<(Step, Lane)> {
         let renewal = || Some((Step::Renewal, self.lane_after(self.last_renewal)?));
         let other = || Some((Step::Other, self.lane_after(self.last_other)?));
-        let oldest = || Some((Step::Oldest, *self.firsts.first_key_value()?.1));
+        let first = || self.firsts.first_key_value().map(|(_, lane)| *lane);
+        let oldest = || Some((Step::Oldest, self.only_lane().or_else(first)?));
         match self.step {
             Step::Renewal => renewal().or_else(other),
             Step::Other => other().or_else(oldest),
@@ -139,8 +149,16 @@ impl<T> FairQueue<T> {
         }
     }
 
+    fn only_lane(&self) -> Option<Lane> {
+        let (lane, _) = self.lanes.first_key_value()?;
+        (self.lanes.len() == 1).then_some(*lane)
+    }
+
     /// The next zone's lane of the same kind. The first one follows the last.
     fn lane_after(&self, last: Lane) -> Option<Lane> {
+        if let Some(only) = self.only_lane() {
+            return (only.is_renewal == last.is_renewal).then_some(only);
+        }
         let [start, end] = [0, u32::MAX].map(|zone| Lane::new(ZoneId::new(zone), last.is_renewal));
         let next = self.lanes.range((Excluded(last), Included(end))).next();
         let next = next.or_else(|| self.lanes.range(start..=last).next());

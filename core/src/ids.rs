@@ -161,6 +161,21 @@ impl Boot {
     }
 }
 
+/// A number as 32 hex digits in ASCII.
+fn hex_digits(number: u128) -> [u8; 32] {
+    let digit = |value: u8| value + if value < 10 { b'0' } else { b'a' - 10 };
+    let mut digits = [0; 32];
+    for (pair, byte) in digits
+        .as_chunks_mut()
+        .0
+        .iter_mut()
+        .zip(number.to_be_bytes())
+    {
+        *pair = [digit(byte >> 4), digit(byte & 15)];
+    }
+    digits
+}
+
 impl SessionId {
     /// The text form: 32 hex digits.
     pub fn to_hex(self) -> String {
@@ -169,17 +184,7 @@ impl SessionId {
 
     /// The text form, in ASCII.
     pub fn hex_digits(self) -> [u8; 32] {
-        let digit = |value: u8| value + if value < 10 { b'0' } else { b'a' - 10 };
-        let mut digits = [0; 32];
-        for (pair, byte) in digits
-            .as_chunks_mut()
-            .0
-            .iter_mut()
-            .zip(self.0.to_be_bytes())
-        {
-            *pair = [digit(byte >> 4), digit(byte & 15)];
-        }
-        digits
+        hex_digits(self.0)
     }
 
     /// Parses the text form. Zero is not a valid session.
@@ -216,6 +221,11 @@ impl fmt::Display for TraceId {
 }
 
 impl TraceId {
+    /// The text form, in ASCII.
+    pub fn hex_digits(self) -> [u8; 32] {
+        hex_digits(self.0)
+    }
+
     /// The trace-id in a `traceparent` header (W3C Trace Context, 3.2). `None` if the header is
     /// invalid.
     pub fn of_traceparent(text: &str) -> Option<Self> {

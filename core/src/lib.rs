@@ -8,6 +8,7 @@
 //! |-------------|------------------------------------------------------|-----------------------|
 //! | [`ids`] [`time`] [`limits`] [`rng`] [`hash`] | the shared basic types | everything            |
 //! | [`fair_queue`] | how zones and renewals take turns and share room  | what waits            |
+//! | [`sequence_map`] | open requests, by their numbers                 | what is asked         |
 //! | [`values`]  | what people write: addresses, times, numbers         | where it is written   |
 //! | [`token`]   | what proves a grant: a secret, and perhaps a key     | holders and locks     |
 //! | [`config`]  | the cluster as data                                  | consensus             |
@@ -63,8 +64,10 @@ mod pairs;
 pub mod query;
 pub mod replica;
 pub mod rng;
+pub mod sequence_map;
 pub mod time;
 pub mod token;
 pub mod values;
+mod visits;
 pub mod wal;
 pub mod wire;

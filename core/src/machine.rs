@@ -37,7 +37,6 @@ use alloc::vec::Vec;
 use answer::{Answer, Event, Refusal};
 use applied_commands::AppliedCommands;
 use budget::WorkBudget;
-use bytes::Bytes;
 use codec::Header;
 use history::Histories;
 use index::Hasher;
@@ -144,7 +143,6 @@ pub use successor::{RestoreTimes, WrongClock};
 pub use verdict::Verdict;
 pub(crate) use view::StoredLock;
 pub use view::{HolderView, LockView, TicketView, Used, WaiterView};
-pub(crate) use visits::Visits;
 pub use wait_for::{BlockedView, BlockerView};
 
 /// The limits of a machine. They must be equal on all servers of a cluster, or their states would
@@ -299,8 +297,7 @@ pub struct Machine {
     /// The grants that the last entry ended.
     ended: Vec<Ended>,
 
-    /// Buffers that every entry reuses.
-    later: Vec<(Origin, Header)>,
+    /// A buffer that every entry reuses.
     scratch: Vec<u8>,
     /// Locks whose holders or queues changed, until [`Machine::wake`] has checked them.
     woken: VecDeque<Ref<Lock>>,
@@ -474,7 +471,7 @@ impl Machine {
         self.ended.clear();
         let earlier_events = events.len();
         let clock = self.stamp.max(entry.stamp());
-        let mut later = core::mem::take(&mut self.later);
+        let mut later = Vec::with_capacity(entry.commands().count());
         match entry.kind() {
             EntryKind::Noop => {}
             EntryKind::LeaderStart => self.leader_started(slot, entry, clock),
@@ -491,7 +488,6 @@ impl Machine {
             };
             events.push(Event::Answered { command_id, answer });
         }
-        self.later = later;
         self.end_searches();
         self.users.forget_idle();
         self.applied = slot;
@@ -531,19 +527,18 @@ impl Machine {
 
     /// Applies renewals and keep-alives at once, and keeps the other commands for later. So a pause
     /// of the leader ends no ttl whose renewal waits in the same entry (rule 22).
-    fn renewals_first(
+    fn renewals_first<'a>(
         &mut self,
         slot: Slot,
-        entry: &Entry,
+        entry: &'a Entry,
         clock: ClusterTime,
-        later: &mut Vec<(Origin, Header)>,
+        later: &mut Vec<(Origin, Header<'a>)>,
         events: &mut Vec<Event>,
     ) {
         for (number, command) in (0..).zip(entry.commands()) {
-            let command: Bytes = entry.bytes().slice_ref(command);
-            let Ok(header) = codec::decode_header(&command) else {
+            let Ok(header) = codec::decode_header_in(entry.bytes(), command) else {
                 self.unreadable += 1;
-                self.on_notice(&command);
+                self.on_notice(command);
                 continue;
             };
             let command_id = header.command_id;

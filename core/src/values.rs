@@ -52,7 +52,8 @@ pub fn text(bytes: &[u8]) -> Result<&str, TextError> {
 pub fn bare(text: &str) -> &str {
     const AROUND: &str = "\"'\u{201c}\u{201d}\u{2018}\u{2019}\u{feff}\u{200b}\u{2060}";
     text.trim_matches(|letter: char| {
-        letter.is_whitespace() || letter.is_control() || AROUND.contains(letter)
+        !letter.is_ascii_alphanumeric()
+            && (letter.is_whitespace() || letter.is_control() || AROUND.contains(letter))
     })
 }
 

@@ -25,6 +25,7 @@ const ALLOWED: &[&str] = &[
     "serde_core",
     "sha2",
     "signature",
+    "smallvec",
     "subtle",
     "tenure-core",
     "thiserror",

@@ -12,6 +12,8 @@ const ROOMS: &[&str] = &[
     "limits",
     "level",
     "fair_queue",
+    "visits",
+    "sequence_map",
     "rng",
     "hash",
     "pairs",

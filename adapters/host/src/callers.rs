@@ -4,10 +4,11 @@ use crate::metrics::Requests;
 use crate::node_sender::Replies;
 use prometheus::Histogram;
 use std::collections::BTreeMap;
-use tenure_core::ids::Tag;
+use tenure_core::ids::{Tag, ZoneId};
 use tenure_core::machine::answer::Answer;
 use tenure_core::node::input::{Ask, Input, Request};
 use tenure_core::node::output::Reply;
+use tenure_core::sequence_map::SequenceMap;
 use tenure_core::time::HostTime;
 
 /// All connections of callers.
@@ -23,7 +24,7 @@ pub(crate) struct Connections {
 struct Connection {
     replies: Box<dyn Replies>,
     /// The requests whose last reply is still to come.
-    waiting: BTreeMap<u64, TimedRequest>,
+    waiting: SequenceMap<TimedRequest>,
     touched: bool,
     is_congested: bool,
 }
@@ -32,8 +33,7 @@ struct TimedRequest {
     since: HostTime,
     /// The metric for the time until the next reply.
     measured: Histogram,
-    /// The metric for the time in the wait queue of a lock.
-    in_line: Histogram,
+    zone: ZoneId,
     /// Whether the request waits in a queue, or for events.
     may_take_long: bool,
     /// Whether the caller leaves after one more reply.
@@ -53,7 +53,7 @@ impl Connections {
     pub(crate) fn open(&mut self, conn: u64, replies: Box<dyn Replies>) {
         let caller = Connection {
             replies,
-            waiting: BTreeMap::new(),
+            waiting: SequenceMap::default(),
             touched: false,
             is_congested: false,
         };
@@ -67,12 +67,12 @@ impl Connections {
         let waiting = TimedRequest {
             since: now,
             measured: self.metrics.of(ask).clone(),
-            in_line: self.metrics.zones.waits(request.zone).clone(),
+            zone: request.zone,
             may_take_long: matches!(ask, Ask::Watch(_)),
             leaves: false,
         };
         let caller = self.open.get_mut(&tag.conn);
-        caller.is_some_and(|caller| caller.waiting.insert(tag.request, waiting).is_none())
+        caller.is_some_and(|caller| caller.waiting.insert(tag.request, waiting))
     }
 
     /// Forgets the request `tag`: at once, or after one more reply if the caller `returns`. The
@@ -80,9 +80,9 @@ impl Connections {
     pub(crate) fn gone(&mut self, tag: Tag, returns: bool) -> Option<HostTime> {
         let caller = self.open.get_mut(&tag.conn)?;
         if !returns {
-            return Some(caller.waiting.remove(&tag.request)?.since);
+            return Some(caller.waiting.remove(tag.request)?.since);
         }
-        let waiting = caller.waiting.get_mut(&tag.request)?;
+        let waiting = caller.waiting.get_mut(tag.request)?;
         waiting.leaves = true;
         Some(waiting.since)
     }
@@ -102,19 +102,19 @@ impl Connections {
         let Some(caller) = self.open.get_mut(&tag.conn) else {
             return;
         };
-        let Some(waiting) = caller.waiting.get_mut(&tag.request) else {
+        let Some(waiting) = caller.waiting.get_mut(tag.request) else {
             return;
         };
         let took = now.since(waiting.since).as_secs_f64();
         if is_last(&reply) {
             waiting.measured.observe(took);
             self.metrics.refused(&reply);
-            caller.waiting.remove(&tag.request);
+            caller.waiting.remove(tag.request);
         } else if waiting.leaves {
-            caller.waiting.remove(&tag.request);
+            caller.waiting.remove(tag.request);
         } else if !waiting.may_take_long {
             waiting.measured.observe(took);
-            waiting.measured = waiting.in_line.clone();
+            waiting.measured = self.metrics.zones.waits(waiting.zone).clone();
             waiting.may_take_long = true;
         }
         caller.replies.deliver(tag.request, reply);

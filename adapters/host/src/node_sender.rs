@@ -247,9 +247,10 @@ impl Conn {
     /// # Errors
     ///
     /// The queue is full, or the server is stopping: answer "busy".
-    pub fn request(&self, request: u64, what: Request) -> Result<(), Full> {
+    pub fn request(&self, request: u64, what: impl Into<Box<Request>>) -> Result<(), Full> {
+        let what = what.into();
         let place = QueuePlace::take(&self.lanes, what.lane())?;
-        let request = FromCaller::Request(self.tag(request), Box::new(what), Some(place));
+        let request = FromCaller::Request(self.tag(request), what, Some(place));
         self.callers.try_send(request).map_err(|_| Full)
     }
 

@@ -138,8 +138,12 @@ impl NativeConnection {
     /// Passes requests to the node, and refuses those for which it has no room.
     fn submit(&self, asked: impl Iterator<Item = Asked>, from: IpAddr, conn: &tenure_host::Conn) {
         let arrived = self.arrivals.earliest();
-        for Asked { number, request } in asked {
-            let mut request = named(request, from);
+        for Asked {
+            number,
+            mut request,
+        } in asked
+        {
+            name_holder(&mut request, from);
             request.timing.arrived = Some(arrived);
             if conn.request(number, request).is_err() {
                 self.reply(number, &Reply::Failed(Failure::Busy));
@@ -290,7 +294,7 @@ async fn read(
 
 /// Uses the client's address as the name of a holder that did not choose one. A session has a name
 /// already.
-fn named(mut request: Request, from: IpAddr) -> Request {
+fn name_holder(request: &mut Request, from: IpAddr) {
     request.from = Some(from);
     if let Ask::Acquire(acquire) = &mut request.ask
         && acquire.holder.is_empty()
@@ -299,7 +303,6 @@ fn named(mut request: Request, from: IpAddr) -> Request {
     {
         acquire.holder = from.to_string().into();
     }
-    request
 }
 
 /// Reads and ignores data until the client closes the connection. If a socket is closed with unread

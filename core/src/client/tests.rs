@@ -183,7 +183,7 @@ impl World {
     fn answer(&mut self, reply: &Reply) -> Request {
         let asked = self.asked.remove(0);
         self.reply(asked.number, reply);
-        asked.request
+        *asked.request
     }
 
     fn reply(&mut self, number: u64, reply: &Reply) {

@@ -16,7 +16,7 @@ use super::command::{
 use super::key::KeyError;
 use super::parts::PartsError;
 use super::schema::schema;
-use crate::ids::ZoneId;
+use crate::ids::{Fence, ZoneId};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use field::{LogField, Source};
@@ -85,6 +85,8 @@ impl CodecError {
     }
 }
 
+const RELEASE: u16 = 2;
+const RELEASE_ALL: u16 = 13;
 const RENEW: u16 = 3;
 const KEEP_ALIVE: u16 = 7;
 const CONFIGURE: u16 = 9;
@@ -134,8 +136,8 @@ macro_rules! values {
 }
 
 schema! { log [formats!] {{
-    [2] Release { key, fence, all: false } = (key fence);
-    [13] Release { key, fence, all: true } = (key fence);
+    [RELEASE] Release { key, fence, all: false } = (key fence);
+    [RELEASE_ALL] Release { key, fence, all: true } = (key fence);
     [14] Convert(Convert { fence, parts, wait_ms }) = (fence parts wait_ms);
     [5] Confirm { ticket } = (ticket);
     [27] CallerLeft { ticket, last, returns } = (ticket last returns);
@@ -155,11 +157,11 @@ schema! { log [formats!] {{
 
 /// A command whose body is not decoded.
 #[derive(Clone, Debug)]
-pub struct Header {
+pub struct Header<'a> {
     /// The tenant.
     pub zone: ZoneId,
     /// The authenticated user.
-    pub principal: Bytes,
+    principal: &'a [u8],
     /// How the log recognizes a retry of the request.
     pub client: Client,
     /// The identifier of the command, with the server that took the request.
@@ -167,7 +169,7 @@ pub struct Header {
     /// When the command may take effect.
     pub validity: Validity,
     number: u16,
-    body: Bytes,
+    body: Source<'a>,
 }
 
 /// Decodes a command and checks every limit. The result shares the bytes of `command`, so data that
@@ -177,19 +179,27 @@ pub fn decode(command: &Bytes) -> Result<Command, CodecError> {
 }
 
 /// Decodes only the header, which is enough to know the server that waits for an answer.
-pub fn decode_header(command: &Bytes) -> Result<Header, CodecError> {
-    let from = &mut Source::new(command, CodecError::Header);
-    let (zone, principal) = (LogField::take(from)?, LogField::take(from)?);
+pub fn decode_header(command: &Bytes) -> Result<Header<'_>, CodecError> {
+    decode_header_in(command, command)
+}
+
+/// Like [`decode_header`], for a command that is a part of `entry`.
+pub(super) fn decode_header_in<'a>(
+    entry: &'a Bytes,
+    command: &'a [u8],
+) -> Result<Header<'a>, CodecError> {
+    let from = &mut Source::within(entry, command);
+    let (zone, principal) = (LogField::take(from)?, from.bytes()?);
     let (client, command_id) = (LogField::take(from)?, LogField::take(from)?);
     let (number, body) = (u16::take(from)?, from.nested()?);
     from.end()?;
     let (validity, number, body) = if ENVELOPES.contains(&number)
-        && let Ok((validity, number, body)) = decode_valid(number, body.clone())
+        && let Ok((validity, number, body)) = decode_valid(number, body)
         && !ENVELOPES.contains(&number)
     {
         (validity, number, body)
     } else {
-        (Validity::ALWAYS, number, body.rest())
+        (Validity::ALWAYS, number, body)
     };
     Ok(Header {
         zone,
@@ -198,11 +208,14 @@ pub fn decode_header(command: &Bytes) -> Result<Header, CodecError> {
         command_id,
         validity,
         number,
-        body,
+        body: body.of_format(number),
     })
 }
 
-fn decode_valid(number: u16, mut from: Source<'_>) -> Result<(Validity, u16, Bytes), CodecError> {
+fn decode_valid(
+    number: u16,
+    mut from: Source<'_>,
+) -> Result<(Validity, u16, Source<'_>), CodecError> {
     let validity = Validity {
         until: LogField::take(&mut from)?,
         follows: LogField::take(&mut from)?,
@@ -218,25 +231,20 @@ fn decode_valid(number: u16, mut from: Source<'_>) -> Result<(Validity, u16, Byt
             .then(|| LogField::take(&mut from))
             .transpose()?,
     };
-    let command = (
-        validity,
-        LogField::take(&mut from)?,
-        LogField::take(&mut from)?,
-    );
+    let command = (validity, LogField::take(&mut from)?, from.nested()?);
     from.end()?;
     Ok(command)
 }
 
-impl Header {
+impl Header<'_> {
     /// Decodes the body and checks every limit.
-    pub fn decode(self) -> Result<Command, CodecError> {
-        let number = self.number;
-        let mut from = Source::new(&self.body, CodecError::Body { number });
-        let operation = decode_body(number, &mut from)?;
+    pub fn decode(&self) -> Result<Command, CodecError> {
+        let mut from = self.body;
+        let operation = decode_body(self.number, &mut from)?;
         from.end()?;
         let command = Command {
             zone: self.zone,
-            principal: self.principal,
+            principal: from.share(self.principal),
             client: self.client,
             command_id: self.command_id,
             validity: self.validity,
@@ -244,6 +252,17 @@ impl Header {
         };
         command.check().map_err(CodecError::Invalid)?;
         Ok(command)
+    }
+
+    /// How many locks the command claims, if it is a claim. The body is not checked.
+    pub(super) fn keys_claimed(&self) -> Option<u64> {
+        claim::count(self.number, self.body)
+    }
+
+    /// The grant that the command releases, if it is a release. The body is not checked.
+    pub(super) fn fence_released(&self) -> Option<Fence> {
+        let mut from = matches!(self.number, RELEASE | RELEASE_ALL).then_some(self.body)?;
+        from.bytes().and_then(|_key| Fence::take(&mut from)).ok()
     }
 
     /// Whether the command changes the shared configuration. It then concerns no lock.

@@ -1,10 +1,11 @@
 //! Estimates what it takes to apply a command, so that the leader can keep its entries short.
 
+use super::codec::Header;
 use super::command::{Convert, Force, Operation};
 use super::{Machine, codec};
 use crate::fair_queue::Lane;
 use crate::ids::{Fence, TicketId, ZoneId};
-use crate::limits::{CLAIM_LIMITS_MAX, ENTRY_COST_MAX};
+use crate::limits::{CLAIM_KEYS_MAX, CLAIM_LIMITS_MAX, ENTRY_COST_MAX};
 use bytes::Bytes;
 
 /// Each of these takes about as long as a plain command with its answer, which costs 1.
@@ -23,16 +24,33 @@ impl Machine {
             return (Lane::default(), plain);
         };
         let lane = Lane::new(header.zone, header.is_renewal());
-        let command = header.decode();
-        let more = command.map_or(0, |it| self.cost_beyond_plain(it.zone, &it.operation));
-        (lane, plain + more)
+        let of_whole = || {
+            let command = header.decode();
+            command.map_or(0, |it| self.cost_beyond_plain(it.zone, &it.operation))
+        };
+        (
+            lane,
+            plain + self.cost_by_header(&header).unwrap_or_else(of_whole),
+        )
+    }
+
+    /// [`Self::cost_beyond_plain`] for the most frequent commands, without decoding them.
+    fn cost_by_header(&self, header: &Header<'_>) -> Option<usize> {
+        let keys = match header.fence_released() {
+            Some(fence) => self.keys_of_grant(header.zone, fence),
+            None if self.rules.len() == 0 => usize::try_from(header.keys_claimed()?).ok()?,
+            None => return None,
+        };
+        (keys <= CLAIM_KEYS_MAX).then_some(keys / KEYS_A_UNIT)
+    }
+
+    fn keys_of_grant(&self, zone: ZoneId, fence: Fence) -> usize {
+        let grant = self.grants.named(zone, &fence);
+        grant.map_or(0, |at| self.grants.keys_held(at))
     }
 
     fn cost_beyond_plain(&self, zone: ZoneId, operation: &Operation) -> usize {
-        let held = |fence: &Fence| {
-            let grant = self.grants.named(zone, fence);
-            grant.map_or(0, |at| self.grants.keys_held(at))
-        };
+        let held = |fence: &Fence| self.keys_of_grant(zone, *fence);
         let wanted = |ticket: &TicketId| {
             let ticket = self.tickets.named(zone, ticket);
             ticket.map_or(0, |at| self.keys_touched(at))

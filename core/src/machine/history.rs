@@ -10,10 +10,10 @@ use super::command::{Cause, Command, Mode, Write};
 use super::key::{Key, is_counter};
 use super::state::{Grant, Lock, Ticket};
 use super::table::Ref;
-use super::visits::Visits;
 use crate::ids::{Fence, SessionId, Slot, TicketId, ZoneId};
 use crate::limits::{CLAIM_KEYS_MAX, HISTORY_BYTES_MAX, HISTORY_PAGE_BYTES, PACE_GRANTS};
 use crate::time::ClusterTime;
+use crate::visits::Visits;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -321,7 +321,9 @@ impl History {
         let len: usize = texts.iter().map(|text| text.len()).sum();
         let has_room = |page: &Vec<u8>| page.len() + len <= HISTORY_PAGE_BYTES;
         if !self.pages.back().is_some_and(has_room) {
-            self.pages.push_back(Vec::new());
+            // Only the first page grows, since most zones have few events.
+            let room = self.pages.back().map_or(0, |_| HISTORY_PAGE_BYTES);
+            self.pages.push_back(Vec::with_capacity(room));
         }
         let page = self.page_first + self.pages.len() - 1;
         let mut at = 0;

@@ -1,4 +1,4 @@
-//! Finds records by a hash of their name. It is never iterated, so no result depends on its order,
+//! Finds records by a hash of their name. No result depends on its order,
 //! and servers can have different seeds. The seed prevents clients from choosing keys that collide.
 
 use super::table::{Ref, Table};
@@ -12,6 +12,8 @@ use hashbrown::HashTable;
 /// Each is a miss of the processor's cache, so with a million records that blocks the loop for half a
 /// millisecond instead of hundreds.
 const SHARDS: usize = 1024;
+/// Up to so many records, an index has a single table. That stays in the processor's cache.
+const SINGLE_MAX: usize = 512;
 
 /// Hashes names with the seed of this machine.
 #[derive(Clone, Copy, Debug, Default)]
@@ -33,7 +35,8 @@ impl Hasher {
 /// A hash index. It takes four bytes for each record, plus one, plus free space.
 #[derive(Debug)]
 pub(super) struct Index<T> {
-    /// Empty until the first record, since most clusters never use some of the indexes.
+    /// None until the first record, since most clusters never use some of the indexes. Then one, and
+    /// later [`SHARDS`].
     shards: Vec<HashTable<Ref<T>>>,
 }
 
@@ -44,32 +47,57 @@ impl<T> Default for Index<T> {
 }
 
 impl<T> Index<T> {
-    fn shards_mut(&mut self) -> &mut [HashTable<Ref<T>>] {
-        if self.shards.is_empty() {
-            self.shards.resize_with(SHARDS, HashTable::new);
+    /// The position of the table for a hash.
+    fn place_of(&self, hash: u64) -> usize {
+        if self.shards.len() > 1 {
+            shard_of(hash)
+        } else {
+            0
         }
-        &mut self.shards
+    }
+
+    /// Makes the tables for this many records. `rehash` returns the hash of present records.
+    fn make_tables(&mut self, records: usize, rehash: impl Fn(Ref<T>) -> u64) {
+        let count = if records > SINGLE_MAX { SHARDS } else { 1 };
+        if self.shards.len() >= count {
+            return;
+        }
+        let single = self.shards.pop();
+        self.shards.resize_with(count, HashTable::new);
+        for at in single.into_iter().flatten() {
+            self.put(rehash(at), at, &rehash);
+        }
+    }
+
+    fn put(&mut self, hash: u64, at: Ref<T>, rehash: &impl Fn(Ref<T>) -> u64) {
+        let place = self.place_of(hash);
+        if let Some(shard) = self.shards.get_mut(place) {
+            shard.insert_unique(hash, at, |at| rehash(*at));
+        }
     }
 
     /// Reserves space for this many records in an empty index.
     pub(super) fn reserve(&mut self, records: usize) {
         assert!(self.len() == 0, "nothing has a place yet");
-        for shard in self.shards_mut() {
-            shard.reserve(records.div_ceil(SHARDS), |_| 0);
+        self.make_tables(records, |_| 0);
+        let each = records.div_ceil(self.shards.len());
+        for shard in &mut self.shards {
+            shard.reserve(each, |_| 0);
         }
     }
 
     /// The record with this hash for which `is` returns true.
     pub(super) fn find(&self, hash: u64, mut is: impl FnMut(Ref<T>) -> bool) -> Option<Ref<T>> {
-        let shard = self.shards.get(shard_of(hash))?;
+        let shard = self.shards.get(self.place_of(hash))?;
         shard.find(hash, |at| is(*at)).copied()
     }
 
     /// Adds a record that is not in the index. `rehash` returns the hash of present records.
     pub(super) fn insert(&mut self, hash: u64, at: Ref<T>, rehash: impl Fn(Ref<T>) -> u64) {
-        if let Some(shard) = self.shards_mut().get_mut(shard_of(hash)) {
-            shard.insert_unique(hash, at, |at| rehash(*at));
+        if self.shards.len() < SHARDS {
+            self.make_tables(self.len() + 1, &rehash);
         }
+        self.put(hash, at, &rehash);
     }
 
     /// Builds an index of `all` records with their hashes. Each table has its final size from the
@@ -80,10 +108,11 @@ impl<T> Index<T> {
         rehash: impl Fn(Ref<T>) -> u64,
     ) -> Option<Self> {
         let mut index = Self::default();
+        index.make_tables(all.len(), &rehash);
         all.sort_unstable_by_key(|(hash, _)| shard_of(*hash));
         for of_shard in all.chunk_by(|(a, _), (b, _)| shard_of(*a) == shard_of(*b)) {
-            let number = of_shard.first().map(|(hash, _)| shard_of(*hash))?;
-            let shard = index.shards_mut().get_mut(number)?;
+            let number = of_shard.first().map(|(hash, _)| index.place_of(*hash))?;
+            let shard = index.shards.get_mut(number)?;
             shard.reserve(of_shard.len(), |at| rehash(*at));
             for (hash, at) in of_shard {
                 if shard.find(*hash, |other| is_same(*other, *at)).is_some() {
@@ -116,7 +145,8 @@ impl<T> Index<T> {
 
     /// Removes a record, which must be in the index.
     pub(super) fn remove(&mut self, hash: u64, at: Ref<T>) {
-        let shard = self.shards.get_mut(shard_of(hash));
+        let place = self.place_of(hash);
+        let shard = self.shards.get_mut(place);
         let found = shard.and_then(|shard| shard.find_entry(hash, |other| *other == at).ok());
         let Some(found) = found else {
             panic!("what is in the table is in its index");

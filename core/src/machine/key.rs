@@ -19,9 +19,10 @@
 use crate::ids::ZoneId;
 use crate::limits::{KEY_BYTES_MAX, KEY_PAIRS_MAX, NAME_BYTES_MAX, VALUE_BYTES_MAX};
 use crate::pairs::STRING;
+use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use core::fmt;
 use sha2::{Digest, Sha256};
 
@@ -172,13 +173,21 @@ pub fn lock_id(zone: ZoneId, key: &Key) -> LockId {
 impl Key {
     /// The key of a path: any text of 1 to `NAME_BYTES_MAX` bytes.
     pub fn from_path(path: &str) -> Result<Self, KeyError> {
-        if path.is_empty() {
-            return Err(KeyError::Empty);
+        let mut out = Vec::with_capacity(canonical::len_of_path(path));
+        canonical::put_path(&mut out, path)?;
+        Ok(Self(out.into()))
+    }
+
+    /// Like [`Self::from_path`]. A short path goes into an empty `buffer`, whose memory is used again once
+    /// the key is dropped.
+    pub(crate) fn from_path_in(path: &str, buffer: &mut BytesMut) -> Result<Self, KeyError> {
+        const KEPT_BYTES_MAX: usize = 128;
+        if path.len() > KEPT_BYTES_MAX {
+            return Self::from_path(path);
         }
-        if path.len() > NAME_BYTES_MAX {
-            return Err(KeyError::NameTooLong { len: path.len() });
-        }
-        Ok(Self(canonical::of_path(path)?.into()))
+        buffer.reserve(canonical::len_of_path(path));
+        canonical::put_path(buffer, path)?;
+        Ok(Self(buffer.split().freeze()))
     }
 
     /// The key with these pairs, which may be in any order.
@@ -263,7 +272,7 @@ impl Key {
             let name = String::from(PAIR_PREFIX) + name;
             Self::from_pairs(&[(&name, value.clone())])
         });
-        if self.path().is_some() {
+        if self.path_text().is_some() {
             return Err(KeyError::NoPairs);
         }
         if pairs.iter().any(|(name, _)| name.starts_with('_')) {
@@ -274,10 +283,12 @@ impl Key {
 
     /// The path, if the key is one.
     pub fn path(&self) -> Option<String> {
-        match self.pairs().pop() {
-            Some((name, Value::String(path))) if name == PATH_NAME => Some(path),
-            Some(_) | None => None,
-        }
+        self.path_text().map(Cow::into_owned)
+    }
+
+    /// Like [`Self::path`], usually without a copy.
+    pub(crate) fn path_text(&self) -> Option<Cow<'_, str>> {
+        canonical::path(&self.0)
     }
 }
 

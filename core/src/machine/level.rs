@@ -19,7 +19,6 @@ use super::codec;
 use crate::ids::{Boot, Fence, NodeId, Slot};
 pub use crate::level::Level;
 use alloc::collections::BTreeMap;
-use bytes::Bytes;
 
 /// A note in the log about levels. It has no answer, and is repeated until the machine shows its
 /// effect.
@@ -123,7 +122,7 @@ impl Machine {
     }
 
     /// Handles a command whose header cannot be read. It is a notice or garbage.
-    pub(super) fn on_notice(&mut self, command: &Bytes) {
+    pub(super) fn on_notice(&mut self, command: &[u8]) {
         match codec::decode_notice(command) {
             Some(Notice::Knows { node, boot, level }) => {
                 self.upgrade.known.insert(node, (boot, level));

@@ -7,7 +7,7 @@ use super::dry_run::DryRun;
 use super::history::What;
 use super::hold::{GrantTerms, Wanted};
 use super::key::Key;
-use super::parts::{Part, Parts};
+use super::parts::{Part, Parts, PerLock};
 use super::plan::{ClaimToDecide, Judged};
 use super::queue_key::QueueKey;
 use super::state::{Grant, GrantOptions, Lock, Outcome, Session, Ticket, TicketAction};
@@ -203,7 +203,7 @@ impl Machine {
         let options = self.options_of(command, acquire, holder);
         let wanted = found.into_iter().zip(acquire.parts.iter());
         let wanted = wanted.map(|(at, part)| Wanted::new(self.lock_for(zone, at, part), part.mode));
-        let wanted: Vec<Wanted> = wanted.collect();
+        let wanted: PerLock<Wanted> = wanted.collect();
         if judged == Judged::Waits {
             let (ticket, action) = ((origin.ticket(), zone), TicketAction::Take(options));
             return Ok(self.enqueue(&wanted, ticket, acquire.wait_ms, action, from));
@@ -334,9 +334,9 @@ impl Machine {
         zone: ZoneId,
         parts: &Parts,
         events: &mut Vec<Event>,
-    ) -> Vec<Option<Ref<Lock>>> {
+    ) -> PerLock<Option<Ref<Lock>>> {
         let settle = |part: &Part| self.settle(zone, &part.key, events);
-        let mut found: Vec<Option<Ref<Lock>>> = parts.iter().map(settle).collect();
+        let mut found: PerLock<Option<Ref<Lock>>> = parts.iter().map(settle).collect();
         // Updating one lock may have removed the record of another.
         for at in &mut found {
             *at = at.filter(|at| self.locks.peek(*at).is_some());

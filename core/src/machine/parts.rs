@@ -9,6 +9,10 @@ use super::key::{Key, KeyKind};
 use crate::limits::{CLAIM_KEYS_MAX, KEY_BYTES_MAX};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use smallvec::SmallVec;
+
+/// A value for each lock of a claim.
+pub(super) type PerLock<T> = SmallVec<[T; 1]>;
 
 /// The key of a lock, with the requested mode.
 #[derive(Clone, Debug, Eq, PartialEq)]

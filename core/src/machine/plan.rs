@@ -5,13 +5,12 @@ use super::answer::Refusal;
 use super::command::Acquire;
 use super::deadlock::NewClaim;
 use super::hold::Wanted;
-use super::parts::Parts;
+use super::parts::{Parts, PerLock};
 use super::queue_key::QueueKey;
 use super::state::{Lock, Session};
 use super::table::Ref;
 use crate::config::Access;
 use crate::ids::ZoneId;
-use alloc::vec::Vec;
 
 /// A claim to decide on.
 #[derive(Clone, Copy, Debug)]
@@ -107,7 +106,7 @@ impl Machine {
 }
 
 /// The locks of a claim that are held or waited for, with the requested modes.
-pub(super) fn known(found: &[Option<Ref<Lock>>], parts: &Parts) -> Vec<Wanted> {
+pub(super) fn known(found: &[Option<Ref<Lock>>], parts: &Parts) -> PerLock<Wanted> {
     let parts = found.iter().zip(parts.iter());
     let known = parts.filter_map(|(at, part)| Some(Wanted::new((*at)?, part.mode)));
     known.collect()

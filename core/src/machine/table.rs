@@ -9,7 +9,7 @@
 //! saved in a side table (rule 37). Pages are never moved, so a growing table never delays the
 //! event loop.
 
-use super::visits::Visits;
+use crate::visits::Visits;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::fmt;

@@ -12,6 +12,7 @@ use crate::limits::{GRACE, OFFER_MS};
 use crate::machine::tags::Tags;
 use crate::rng::Rng;
 use answer::{Blocker, Grant as Granted, Loss, Taken};
+use bytes::Bytes;
 use core::time::Duration;
 
 mod any;

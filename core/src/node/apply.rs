@@ -85,7 +85,7 @@ impl Node {
     }
 
     pub(super) fn apply(&mut self, slot: Slot, entry: &Entry) {
-        let mut events = Vec::new();
+        let mut events = Vec::with_capacity(entry.commands().count());
         let change = self.machine.shared().mark().change;
         self.entry_times
             .record(self.machine.applied(), self.machine.stamp());

@@ -1,6 +1,6 @@
 //! A map whose loops count towards the work of the node.
 
-use crate::machine::Visits;
+use crate::visits::Visits;
 use alloc::collections::BTreeMap;
 use core::ops::{Deref, DerefMut};
 
@@ -25,10 +25,6 @@ impl<K: Ord, V> CountedMap<K, V> {
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
         self.map.iter().inspect(|_| self.visits.add(1))
-    }
-
-    pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = (&K, &mut V)> {
-        self.map.iter_mut().inspect(|_| self.visits.add(1))
     }
 
     pub(super) fn keys(&self) -> impl Iterator<Item = &K> {

@@ -10,6 +10,7 @@ use crate::limits::{COMMAND_ID_WINDOW, DISMISSALS_MAX, FORWARD_RETRY, REQUEST_PA
 use crate::machine::codec;
 use crate::machine::command::{Client, Command, CommandId, Operation};
 use crate::replica::message::{Proposal, Refused};
+use crate::sequence_map::SequenceMap;
 use crate::time::{ClusterTime, HostTime};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -19,6 +20,7 @@ use core::ops::Bound;
 use core::time::Duration;
 use departures::Departures;
 use occupancy::Occupancy;
+use tag_index::TagIndex;
 
 pub(super) use ticket_waiters::{AbandonedTicket, TicketWaiters};
 pub(super) use waiting::{ProposedCommand, ReplyTo, comes_back};
@@ -27,6 +29,7 @@ mod abandoned_commands;
 mod clients;
 mod departures;
 mod occupancy;
+mod tag_index;
 mod ticket_waiters;
 mod waiting;
 
@@ -51,10 +54,10 @@ pub(super) struct PendingCommands {
     boot: Boot,
     seq: u64,
     encoder: codec::Encoder,
-    commands: CountedMap<u64, ProposedCommand>,
+    commands: SequenceMap<ProposedCommand>,
     /// Commands that are not proposed again, because their callers left.
     left: CountedMap<u64, ProposedCommand>,
-    by_tag: BTreeMap<Tag, u64>,
+    by_tag: TagIndex,
     clients: ClientIndex,
     departures: Departures,
     occupancy: Occupancy,
@@ -155,7 +158,7 @@ impl PendingCommands {
     }
 
     fn remove(&mut self, number: u64) -> Option<ProposedCommand> {
-        let waiting = self.commands.remove(&number)?;
+        let waiting = self.commands.remove(number)?;
         self.occupancy.remove_command(&waiting.caller);
         Some(waiting)
     }
@@ -168,7 +171,7 @@ impl PendingCommands {
         let wanted = self.remove(command_id.seq);
         let waiting = wanted.or_else(|| self.left.remove(&command_id.seq))?;
         if let Some(tag) = waiting.caller.tag {
-            self.by_tag.remove(&tag);
+            self.by_tag.remove(tag);
         }
         // For a command that was sent twice, it is unknown which copy was answered (RFC 6298, §3:
         // Karn's algorithm).
@@ -213,8 +216,8 @@ impl PendingCommands {
             self.tickets_by_tag.remove(tag);
             self.occupancy.remove_waiter(waiters.zone);
             // A caller that leaves hears of this end instead.
-            let report = self.by_tag.remove(tag);
-            if let Some(waiting) = report.and_then(|seq| self.commands.get_mut(&seq)) {
+            let report = self.by_tag.remove(*tag);
+            if let Some(waiting) = report.and_then(|seq| self.commands.get_mut(seq)) {
                 waiting.caller.tag = None;
             }
         }
@@ -223,7 +226,7 @@ impl PendingCommands {
 
     /// A caller waits for the answer to the latest command, which reports that it leaves.
     pub(super) fn tell_last(&mut self, tag: Tag) {
-        if let Some(waiting) = self.commands.get_mut(&self.seq) {
+        if let Some(waiting) = self.commands.get_mut(self.seq) {
             waiting.caller.tag = Some(tag);
             self.by_tag.insert(tag, self.seq);
         }
@@ -263,15 +266,15 @@ impl PendingCommands {
     /// one `returns`: it then waits until [`Self::let_go`]. A command that was never proposed is
     /// dropped.
     pub(super) fn gone(&mut self, tag: Tag, returns: bool) -> Option<AbandonedTicket> {
-        if let Some(seq) = self.by_tag.remove(&tag)
-            && let Some(waiting) = self.commands.get_mut(&seq)
+        if let Some(seq) = self.by_tag.remove(tag)
+            && let Some(waiting) = self.commands.get_mut(seq)
         {
             waiting.caller.tag = None;
             waiting.caller.returns = returns;
             if waiting.was_never_appended() && !returns && waiting.caller.is_request {
                 self.remove(seq);
             } else if !waiting.is_wanted() {
-                self.put_aside(seq..=seq);
+                self.put_aside(seq);
             }
         }
         let ticket = *self.tickets_by_tag.get(&tag)?;
@@ -302,7 +305,6 @@ impl PendingCommands {
         self.left
             .retain(|&seq, _| !is_done(CommandId { node, boot, seq }));
         self.commands.retain(|seq, waiting| {
-            let seq = *seq;
             let is_skipped = is_done(CommandId { node, boot, seq });
             if is_skipped {
                 self.occupancy.remove_command(&waiting.caller);
@@ -313,7 +315,7 @@ impl PendingCommands {
             !is_skipped
         });
         for tag in &tags {
-            self.by_tag.remove(tag);
+            self.by_tag.remove(*tag);
             self.let_go(*tag);
         }
         (tags, orders)
@@ -322,9 +324,9 @@ impl PendingCommands {
     /// Whether a command has waited so long that the log may have forgotten its number. The log
     /// remembers the last [`COMMAND_ID_WINDOW`] numbers of each server, and treats older ones as done.
     fn may_be_forgotten(&self) -> bool {
-        let (wanted, left) = (self.commands.keys(), self.left.keys());
-        let oldest = wanted.take(1).chain(left.take(1)).min();
-        let behind = self.seq - oldest.copied().unwrap_or(self.seq);
+        let wanted = self.commands.iter().next().map(|(number, _)| number);
+        let oldest = self.left.keys().take(1).copied().chain(wanted).min();
+        let behind = self.seq - oldest.unwrap_or(self.seq);
         usize::try_from(behind).is_ok_and(|behind| behind >= COMMAND_ID_WINDOW)
     }
 
@@ -352,7 +354,7 @@ impl PendingCommands {
             return Err("a ticket's waiter is not in the index");
         }
         let mut counted = Occupancy::default();
-        for waiting in (*self.commands).values() {
+        for waiting in self.commands.values() {
             counted.add_command(&waiting.caller);
         }
         for waiters in (*self.tickets).values() {
@@ -382,7 +384,7 @@ impl PendingCommands {
             }
             waiting.sends = waiting.sends.saturating_add(1);
             waiting.refused = None;
-            proposals.push(waiting.proposal(*seq));
+            proposals.push(waiting.proposal(seq));
         }
         self.plan(now);
         proposals
@@ -416,7 +418,7 @@ impl PendingCommands {
             if now.since(waiting.born) < REQUEST_PATIENCE && !lacks_leader {
                 return true;
             }
-            by_tag.remove(&tag);
+            by_tag.remove(tag);
             waiting.caller.tag = None;
             // A caller that leaves has a claim that waits.
             failed.push(match is_over && waiting.caller.is_request {
@@ -434,7 +436,7 @@ impl PendingCommands {
             }
             !is_removed
         });
-        self.put_aside(..);
+        self.put_unwanted_aside();
         failed.iter().for_each(|(tag, _)| self.let_go(*tag));
         failed
     }
@@ -442,7 +444,7 @@ impl PendingCommands {
     /// These commands never left this server.
     pub(super) fn unsent(&mut self, numbers: &[u64]) {
         for number in numbers {
-            if let Some(waiting) = self.commands.get_mut(number) {
+            if let Some(waiting) = self.commands.get_mut(*number) {
                 waiting.sends = waiting.sends.saturating_sub(1);
             }
             self.left_was_lost(*number, None);
@@ -458,7 +460,7 @@ impl PendingCommands {
         };
         let mut failed = Vec::new();
         for number in numbers {
-            let Some(waiting) = self.commands.get_mut(number) else {
+            let Some(waiting) = self.commands.get_mut(*number) else {
                 self.left_was_lost(*number, Some(reason));
                 continue;
             };
@@ -470,7 +472,7 @@ impl PendingCommands {
                 let tag = waiting.caller.tag;
                 self.remove(*number);
                 if let Some(tag) = tag {
-                    self.by_tag.remove(&tag);
+                    self.by_tag.remove(tag);
                     failed.push((tag, failure.clone()));
                 }
             }

@@ -187,7 +187,7 @@ impl World {
                 conn,
                 request: one.number,
             };
-            let request = one.request;
+            let request = *one.request;
             self.step(Input::request(tag, request));
         }
         self.conns.values().for_each(|conn| conn.writer.flush());

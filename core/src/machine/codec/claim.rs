@@ -78,8 +78,17 @@ fn put_options(acquire: &Acquire, to: &mut Vec<u8>) {
     }
 }
 
+const fn is_claim(number: u16) -> bool {
+    matches!(number, PLAIN | REENTRANT | DELAYED | URGENT | OPTIONS)
+}
+
+/// The number of locks, with which each format of a claim begins.
+pub(super) fn count(number: u16, mut from: Source<'_>) -> Option<u64> {
+    is_claim(number).then(|| u64::take(&mut from).ok())?
+}
+
 pub(super) fn take(number: u16, from: &mut Source<'_>) -> Result<Acquire, CodecError> {
-    if !matches!(number, PLAIN | REENTRANT | DELAYED | URGENT | OPTIONS) {
+    if !is_claim(number) {
         return Err(CodecError::Number { number });
     }
     let (parts, life) = (Parts::take(from)?, Life::take(from)?);

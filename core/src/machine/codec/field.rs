@@ -20,19 +20,36 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 /// Bytes from which the values of a command are taken one after the other.
-#[derive(Clone)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Source<'a> {
     /// The buffer that byte strings share.
     whole: &'a Bytes,
     rest: &'a [u8],
-    /// The error for bytes that are no such value.
-    error: CodecError,
+    /// The number of the body's format. `None` in a header.
+    format: Option<u16>,
 }
 
 impl<'a> Source<'a> {
-    pub(super) fn new(whole: &'a Bytes, error: CodecError) -> Self {
-        let rest = whole.as_ref();
-        Self { whole, rest, error }
+    /// The values in `part`, which lies in `whole`.
+    pub(super) const fn within(whole: &'a Bytes, part: &'a [u8]) -> Self {
+        let (rest, format) = (part, None);
+        Self {
+            whole,
+            rest,
+            format,
+        }
+    }
+
+    /// The same bytes, as the body of a command with this number.
+    pub(super) const fn of_format(self, number: u16) -> Self {
+        let format = Some(number);
+        Self { format, ..self }
+    }
+
+    /// The error for bytes that are no such value.
+    fn error(&self) -> CodecError {
+        let of_body = |number| CodecError::Body { number };
+        self.format.map_or(CodecError::Header, of_body)
     }
 
     /// Checks that nothing follows the last value.
@@ -45,18 +62,23 @@ impl<'a> Source<'a> {
 
     /// Takes a byte string that consists of values itself.
     pub(super) fn nested(&mut self) -> Result<Self, CodecError> {
-        let (whole, rest, error) = (self.whole, self.read()?, self.error.clone());
-        Ok(Self { whole, rest, error })
+        let rest = self.bytes()?;
+        Ok(Self { rest, ..*self })
     }
 
-    /// The bytes that were not taken.
-    pub(super) fn rest(&self) -> Bytes {
-        self.whole.slice_ref(self.rest)
+    /// Takes a byte string.
+    pub(super) fn bytes(&mut self) -> Result<&'a [u8], CodecError> {
+        self.read()
+    }
+
+    /// A byte string of this source that keeps its buffer alive.
+    pub(super) fn share(&self, bytes: &[u8]) -> Bytes {
+        self.whole.slice_ref(bytes)
     }
 
     fn read<T: Deserialize<'a>>(&mut self) -> Result<T, CodecError> {
         let read = postcard::take_from_bytes(self.rest);
-        let (value, rest) = read.map_err(|_| self.error.clone())?;
+        let (value, rest) = read.map_err(|_| self.error())?;
         self.rest = rest;
         Ok(value)
     }
@@ -104,7 +126,7 @@ macro_rules! plain {
 
 plain!(bool u8 String Mode Life Change);
 
-/// Most values are integers. Through serde, writing one takes five times the instructions.
+/// Most values are integers. They are written directly, since serde would move the buffer for each.
 macro_rules! varints {
     ($($type:ty)*) => {
         $(impl LogField for $type {
@@ -181,7 +203,7 @@ impl LogField for Bytes {
     }
 
     fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
-        Ok(from.whole.slice_ref(from.read()?))
+        from.bytes().map(|bytes| from.share(bytes))
     }
 }
 
@@ -276,7 +298,7 @@ impl LogField for Client {
                 seq: LogField::take(from)?,
                 done_through: LogField::take(from)?,
             },
-            _ => return Err(from.error.clone()),
+            _ => return Err(from.error()),
         })
     }
 }

@@ -28,7 +28,7 @@ pub fn decode_start(note: &[u8]) -> Result<(Fence, Level), CodecError> {
 /// Like [`decode_start`], with the number of any level.
 pub(in crate::machine) fn decode_start_note(note: &[u8]) -> Result<(Fence, u16), CodecError> {
     let note = Bytes::copy_from_slice(note);
-    let mut from = Source::new(&note, CodecError::Header);
+    let mut from = Source::within(&note, &note);
     let floor = Fence::take(&mut from)?;
     if from.end().is_ok() {
         return Ok((floor, Level::FIRST.get()));
@@ -75,7 +75,7 @@ pub fn encode_notice(notice: Notice) -> Bytes {
 /// Decodes the bytes that [`encode_notice`] wrote. `None` if they are anything else.
 pub fn decode_notice(command: &[u8]) -> Option<Notice> {
     let body = Bytes::copy_from_slice(command.strip_prefix(&NOTICE)?);
-    let mut from = Source::new(&body, CodecError::Header);
+    let mut from = Source::within(&body, &body);
     let notice = match u8::take(&mut from).ok()? {
         0 => Notice::Knows {
             node: LogField::take(&mut from).ok()?,

@@ -511,6 +511,44 @@ fn an_encoder_leaves_nothing_of_a_command_in_the_next_and_changes_no_earlier_one
     assert!(commands.map(|it| encode(&it)).eq(encoded));
 }
 
+#[test]
+fn the_header_tells_the_keys_of_a_claim_and_the_fence_of_a_release() {
+    let parts = Parts::alike([path("a"), path("b"), path("c")], Mode::Shared).unwrap();
+    let plain = Acquire::of(parts, Life::Static);
+    let options = [
+        (false, 0, 0, None),
+        (true, 0, 0, None),
+        (false, 5, 0, None),
+        (false, 0, 5, None),
+        (false, 0, 0, Some(1)),
+    ];
+    let claims = options.map(|(reentrant, delay_ms, priority, any)| {
+        Operation::Acquire(Acquire {
+            reentrant,
+            delay_ms,
+            priority,
+            any,
+            ..plain.clone()
+        })
+    });
+    let releases = [false, true].map(|all| Operation::Release {
+        key: path("a"),
+        fence: Fence::new(300),
+        all,
+    });
+    let others = all().into_iter().map(|(operation, _)| operation);
+    for operation in others.chain(claims).chain(releases) {
+        let expected = match &operation {
+            Operation::Acquire(claim) => (Some(claim.parts.count() as u64), None),
+            Operation::Release { fence, .. } => (None, Some(*fence)),
+            _ => (None, None),
+        };
+        let bytes = encode(&command(session_client(), operation));
+        let header = decode_header(&bytes).unwrap();
+        assert_eq!((header.keys_claimed(), header.fence_released()), expected);
+    }
+}
+
 proptest! {
     #![proptest_config(crate::cases::cases(2048))]
 

@@ -4,8 +4,10 @@ use super::reserved::{COUNT_NAME, stands_alone};
 use super::{KeyError, PAIR_PREFIX, PATH_NAME, Value};
 use crate::limits::{KEY_BYTES_MAX, KEY_PAIRS_MAX, NAME_BYTES_MAX, VALUE_BYTES_MAX};
 use crate::pairs::{BYTES, RawPair, STRING, first_zero, width};
+use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;
+use bytes::BufMut;
 
 const U8: u8 = 1;
 const U16: u8 = 2;
@@ -17,6 +19,9 @@ const I32: u8 = 7;
 const I64: u8 = 8;
 const F32: u8 = 9;
 const F64: u8 = 10;
+
+/// How the key of each path begins: [`PATH_NAME`], its end, and the tag of a string.
+const PATH_START: &[u8] = b"_path\0\x0b";
 
 const SIGN_32: u32 = 1 << 31;
 const SIGN_64: u64 = 1 << 63;
@@ -48,13 +53,33 @@ pub(super) fn put_pair(out: &mut Vec<u8>, name: &str, value: &Value) -> Result<(
     Ok(())
 }
 
-/// The one pair of a path.
-pub(super) fn of_path(path: &str) -> Result<Vec<u8>, KeyError> {
-    let mut out = Vec::with_capacity(PATH_NAME.len() + path.len() + 3);
-    out.extend_from_slice(PATH_NAME.as_bytes());
-    out.push(0);
-    put_bytes(&mut out, STRING, path.as_bytes())?;
-    Ok(out)
+/// The bytes of the key of a path that has no zero.
+pub(super) const fn len_of_path(path: &str) -> usize {
+    PATH_START.len() + path.len() + 1
+}
+
+/// Writes the one pair of a path, after checking it.
+pub(super) fn put_path(out: &mut impl BufMut, path: &str) -> Result<(), KeyError> {
+    if path.is_empty() {
+        return Err(KeyError::Empty);
+    }
+    if path.len() > NAME_BYTES_MAX {
+        return Err(KeyError::NameTooLong { len: path.len() });
+    }
+    out.put_slice(PATH_START);
+    put_escaped(out, path.as_bytes());
+    out.put_u8(0);
+    Ok(())
+}
+
+/// The path in a key that was checked before, if it is one.
+pub(super) fn path(bytes: &[u8]) -> Option<Cow<'_, str>> {
+    let escaped = bytes.strip_prefix(PATH_START)?.strip_suffix(&[0])?;
+    match core::str::from_utf8(escaped) {
+        Ok(path) => Some(Cow::Borrowed(path)),
+        // The escape of a zero is not UTF-8.
+        Err(_) => Some(Cow::Owned(text(&unescaped(escaped)))),
+    }
 }
 
 fn put(out: &mut Vec<u8>, tag: u8, value: &[u8]) {
@@ -73,13 +98,14 @@ fn put_bytes(out: &mut Vec<u8>, tag: u8, value: &[u8]) -> Result<(), KeyError> {
 }
 
 /// Writes `bytes` with each zero as `00 ff`.
-pub(super) fn put_escaped(out: &mut Vec<u8>, bytes: &[u8]) {
-    for piece in bytes.split_inclusive(|byte| *byte == 0) {
-        out.extend_from_slice(piece);
-        if piece.ends_with(&[0]) {
-            out.push(0xff);
-        }
+pub(super) fn put_escaped(out: &mut impl BufMut, mut bytes: &[u8]) {
+    while let Some((piece, rest)) = first_zero(bytes).and_then(|at| bytes.split_at_checked(at + 1))
+    {
+        out.put_slice(piece);
+        out.put_u8(0xff);
+        bytes = rest;
     }
+    out.put_slice(bytes);
 }
 
 fn sortable_32(number: f32) -> Result<u32, KeyError> {
@@ -131,7 +157,7 @@ pub(super) fn check(bytes: &[u8]) -> Result<(), KeyError> {
         return Err(KeyError::TooLong { len: bytes.len() });
     }
     let mut reader = Reader { bytes, at: 0 };
-    let mut before: &[u8] = &[];
+    let mut before = None;
     let mut count = 0;
     while reader.at < bytes.len() {
         let start = reader.at;
@@ -140,10 +166,10 @@ pub(super) fn check(bytes: &[u8]) -> Result<(), KeyError> {
         if count > KEY_PAIRS_MAX {
             return Err(KeyError::TooManyPairs { count });
         }
-        if pair.name <= before {
+        if before >= Some(pair.name) {
             return Err(not_canonical(start, "a name after the one before"));
         }
-        before = pair.name;
+        before = Some(pair.name);
         if stands_alone(pair.name) || pair.name == COUNT_NAME.as_bytes() {
             let whole = start == 0 && reader.at == bytes.len();
             let path = pair.name == PATH_NAME.as_bytes() && pair.tag == STRING;

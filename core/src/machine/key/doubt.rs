@@ -52,7 +52,7 @@ impl Doubt {
 impl Key {
     /// The reason why this may not be the intended lock, if there is one.
     pub fn doubt(&self) -> Option<Doubt> {
-        let path = self.path()?;
+        let path = self.path_text()?;
         let has_equals = path.contains('=');
         if path.contains(is_invisible) {
             Some(Doubt::Control)

@@ -215,7 +215,7 @@ impl Key {
 
     /// The key with one more pair.
     pub(crate) fn with(&self, name: &str, value: Value) -> Result<Self, KeyError> {
-        if self.path().is_some() {
+        if self.path_text().is_some() {
             return Err(KeyError::NoPairs);
         }
         let mut pairs = self.pairs();

@@ -11,7 +11,7 @@ use core::fmt::Write;
 
 /// Writes the text that [`parse`] parses.
 pub(super) fn write(key: &Key, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    if let Some(path) = key.path() {
+    if let Some(path) = key.path_text() {
         let odd = path.starts_with(['{', '"']) || path.contains(char::is_control);
         return if odd {
             quote(&path, f)

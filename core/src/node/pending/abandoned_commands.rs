@@ -8,20 +8,24 @@
 use super::PendingCommands;
 use crate::replica::message::Refused;
 use crate::time::ClusterTime;
+use alloc::vec::Vec;
 use bytes::Bytes;
-use core::ops::RangeBounds;
 
 impl PendingCommands {
-    /// Puts aside those of these commands that are not proposed again, without their bytes and requests.
-    pub(super) fn put_aside(&mut self, numbers: impl RangeBounds<u64>) {
-        let left = self
-            .commands
-            .extract_if(numbers, |_, waiting| !waiting.is_wanted());
-        self.left.extend(left.map(|(number, mut waiting)| {
-            self.occupancy.remove_command(&waiting.caller);
+    /// Puts aside a command that is not proposed again, without its bytes and its request.
+    pub(super) fn put_aside(&mut self, number: u64) {
+        if let Some(mut waiting) = self.remove(number) {
             (waiting.command, waiting.caller.to_check) = (Bytes::new(), None);
-            (number, waiting)
-        }));
+            self.left.insert(number, waiting);
+        }
+    }
+
+    pub(super) fn put_unwanted_aside(&mut self) {
+        let unwanted = self.commands.iter().filter(|(_, it)| !it.is_wanted());
+        let numbers: Vec<u64> = unwanted.map(|(number, _)| number).collect();
+        numbers
+            .into_iter()
+            .for_each(|number| self.put_aside(number));
     }
 
     /// Forgets commands whose validity has ended, since they can no longer take effect.

@@ -41,12 +41,14 @@ impl PendingCommands {
             return false;
         };
         let (commands, left, index) = (&self.commands, &self.left, &mut self.clients);
-        let is_pending = |number: &u64| commands.contains_key(number) || left.contains_key(number);
+        let is_pending =
+            |number: &u64| commands.get(*number).is_some() || left.contains_key(number);
         let from = core::mem::replace(&mut index.next, self.seq + 1);
-        for (number, waiting) in commands.range(from..).chain(left.range(from..)) {
+        let new_left = left.range(from..).map(|(number, it)| (*number, it));
+        for (number, waiting) in commands.iter_from(from).chain(new_left) {
             if let Some(name) = RequestName::of(waiting.caller.zone, waiting.caller.client) {
-                index.by_name.insert((name, *number));
-                index.to_check.push_back((name, *number));
+                index.by_name.insert((name, number));
+                index.to_check.push_back((name, number));
             }
             // Two are checked for each that is added, so the index shrinks with the commands.
             for _ in 0..2 {

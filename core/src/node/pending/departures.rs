@@ -27,7 +27,7 @@ pub(super) struct Departures {
 impl PendingCommands {
     fn has_room_for_report(&self) -> bool {
         let proposed = &self.departures.proposed;
-        let is_answered = |number| !self.commands.contains_key(number);
+        let is_answered = |number: &u64| self.commands.get(*number).is_none();
         proposed.len() < OPEN_MAX || proposed.front().is_some_and(is_answered)
     }
 

@@ -77,7 +77,7 @@ impl PendingCommands {
         let tags = waiters
             .into_iter()
             .flat_map(|waiters| waiters.tags.keys().copied());
-        tags.filter(|tag| !self.by_tag.contains_key(tag)).collect()
+        tags.filter(|tag| !self.by_tag.contains(*tag)).collect()
     }
 
     /// Whether a claim continues to wait without this caller: it belongs to a session, or converts a

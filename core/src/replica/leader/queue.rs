@@ -2,10 +2,12 @@
 
 use crate::entry::EntryBuilder;
 use crate::fair_queue::{FairQueue, Lane, has_room};
+use crate::hash::hash64;
 use crate::ids::{NodeId, TraceId};
 use crate::limits::ENTRY_COST_MAX;
 use crate::replica::message::Proposal;
-use alloc::collections::BTreeSet;
+use crate::sequence_map::SequenceMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -23,8 +25,30 @@ pub(in crate::replica) struct ProposalQueue {
     arrived: Vec<(NodeId, Proposal)>,
     /// The others, each with its cost.
     sorted: FairQueue<((NodeId, Proposal), usize)>,
-    /// The sorted ones as whole proposals, because a server's numbers start again after each restart.
-    known: BTreeSet<(NodeId, Proposal)>,
+    known: KnownProposals,
+}
+
+/// The hashes of the sorted proposals, by their servers and numbers. A server's numbers start again
+/// after a restart. Then the later proposal replaces the earlier, whose sender is gone.
+#[derive(Clone, Debug, Default)]
+struct KnownProposals(BTreeMap<NodeId, SequenceMap<u64>>);
+
+impl KnownProposals {
+    fn contains(&self, (from, proposal): &(NodeId, Proposal)) -> bool {
+        let known = self.0.get(from).and_then(|all| all.get(proposal.number));
+        known.is_some_and(|hash| *hash == hash64(&proposal.command))
+    }
+
+    fn insert(&mut self, (from, proposal): &(NodeId, Proposal)) {
+        let all = self.0.entry(*from).or_default();
+        all.insert(proposal.number, hash64(&proposal.command));
+    }
+
+    fn remove(&mut self, (from, proposal): &(NodeId, Proposal)) {
+        if let Some(all) = self.0.get_mut(from) {
+            all.remove(proposal.number);
+        }
+    }
 }
 
 impl ProposalQueue {
@@ -56,7 +80,7 @@ impl ProposalQueue {
             }
             let (lane, cost) = lane_and_cost(&one.1.command);
             if has_room(self.sorted.len(), self.sorted.len_of(lane), most) {
-                self.known.insert(one.clone());
+                self.known.insert(&one);
                 self.sorted.push(lane, (one, cost));
             } else {
                 refused.push(one);
@@ -97,8 +121,9 @@ impl ProposalQueue {
 
     /// All queued proposals.
     pub(super) fn into_waiting(mut self) -> impl Iterator<Item = (NodeId, Proposal)> {
-        self.known.extend(self.arrived);
-        self.known.into_iter()
+        let sorted = core::iter::from_fn(|| self.sorted.pop().map(|(one, _)| one));
+        let all: BTreeSet<_> = sorted.chain(self.arrived).collect();
+        all.into_iter()
     }
 }
 

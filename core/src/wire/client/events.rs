@@ -113,7 +113,7 @@ fn scope(registers: &Registers) -> Result<Scope, RegisterError> {
     let prefix = registers.text(n::KEY_PREFIX).cloned();
     let selector = Option::<Selector>::get(registers, n::SELECTOR)?;
     let names = [n::LOCK_NAME, n::KEY_VALUES];
-    if !names.iter().any(|name| registers.text(*name).is_some()) {
+    if !names.iter().any(|name| registers.has(*name)) {
         let prefix = prefix.unwrap_or_default();
         return Ok(Scope::Locks { prefix, selector });
     }

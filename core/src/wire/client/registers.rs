@@ -11,7 +11,7 @@ use crate::machine::key::Key;
 use crate::machine::parts::{Part, Parts, PartsError};
 use crate::wire::codes::{self, Code};
 use alloc::vec::Vec;
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 
 /// Registers that keep their value after a command executes.
 const STAYING: &[u16] = &[
@@ -54,6 +54,8 @@ enum RegisterValue {
     Bytes16([u8; 16]),
     Bytes32([u8; 32]),
     Text(Bytes),
+    /// The lock in `LOCK_NAME`. `None` if that is no valid path.
+    Path(Option<Key>),
 }
 
 /// The registers of one stream.
@@ -68,6 +70,8 @@ pub(super) struct Registers {
     bad: Option<RegisterError>,
     /// The keys that `ADD_KEY` added to the claim.
     parts: Vec<Part>,
+    /// The memory of the last path.
+    path_buffer: BytesMut,
 }
 
 const fn bit_of(number: u16) -> u128 {
@@ -79,6 +83,10 @@ impl Registers {
     pub(super) fn set(&mut self, command: Command<'_>) {
         let value = match command.param {
             Param::Int(value) => RegisterValue::Int(value),
+            Param::Text(text) if command.number == n::LOCK_NAME => {
+                let key = |path| Key::from_path_in(path, &mut self.path_buffer).ok();
+                RegisterValue::Path(core::str::from_utf8(text).ok().and_then(key))
+            }
             Param::Text(text) => RegisterValue::Text(Bytes::copy_from_slice(text)),
             Param::Fixed(bytes) => match (bytes.try_into(), bytes.try_into()) {
                 (Ok(bytes), _) => RegisterValue::Bytes16(bytes),
@@ -133,12 +141,20 @@ impl Registers {
     }
 
     fn retain(&mut self, keep: impl Fn(u16) -> bool) {
-        self.set.retain(|(number, _)| keep(*number));
-        self.filter = self.set.iter().fold(0, |all, (of, _)| all | bit_of(*of));
+        self.filter = 0;
+        self.set.retain(|(number, _)| {
+            let stays = keep(*number);
+            self.filter |= if stays { bit_of(*number) } else { 0 };
+            stays
+        });
     }
 
     const fn may_have(&self, number: u16) -> bool {
         self.filter & bit_of(number) != 0
+    }
+
+    pub(super) fn has(&self, number: u16) -> bool {
+        self.value(number).is_some()
     }
 
     fn value(&self, number: u16) -> Option<&RegisterValue> {
@@ -158,7 +174,10 @@ impl Registers {
                 seconds.map(|seconds| seconds.saturating_mul(1000))
             }
             Some(
-                RegisterValue::Bytes16(_) | RegisterValue::Bytes32(_) | RegisterValue::Text(_),
+                RegisterValue::Bytes16(_)
+                | RegisterValue::Bytes32(_)
+                | RegisterValue::Text(_)
+                | RegisterValue::Path(_),
             )
             | None => None,
         }
@@ -167,7 +186,12 @@ impl Registers {
     pub(super) fn text(&self, number: u16) -> Option<&Bytes> {
         match self.value(number) {
             Some(RegisterValue::Text(text)) => Some(text),
-            Some(RegisterValue::Int(_) | RegisterValue::Bytes16(_) | RegisterValue::Bytes32(_))
+            Some(
+                RegisterValue::Int(_)
+                | RegisterValue::Bytes16(_)
+                | RegisterValue::Bytes32(_)
+                | RegisterValue::Path(_),
+            )
             | None => None,
         }
     }
@@ -175,7 +199,12 @@ impl Registers {
     pub(super) fn bytes16(&self, number: u16) -> Option<[u8; 16]> {
         match self.value(number) {
             Some(RegisterValue::Bytes16(bytes)) => Some(*bytes),
-            Some(RegisterValue::Int(_) | RegisterValue::Text(_) | RegisterValue::Bytes32(_))
+            Some(
+                RegisterValue::Int(_)
+                | RegisterValue::Text(_)
+                | RegisterValue::Bytes32(_)
+                | RegisterValue::Path(_),
+            )
             | None => None,
         }
     }
@@ -183,7 +212,12 @@ impl Registers {
     pub(super) fn bytes32(&self, number: u16) -> Option<[u8; 32]> {
         match self.value(number) {
             Some(RegisterValue::Bytes32(bytes)) => Some(*bytes),
-            Some(RegisterValue::Int(_) | RegisterValue::Text(_) | RegisterValue::Bytes16(_))
+            Some(
+                RegisterValue::Int(_)
+                | RegisterValue::Text(_)
+                | RegisterValue::Bytes16(_)
+                | RegisterValue::Path(_),
+            )
             | None => None,
         }
     }
@@ -272,8 +306,7 @@ impl Registers {
             return Ok(Parts::one(self.key()?, self.mode()?));
         }
         let mut parts = self.parts.clone();
-        let is_set = |number: &u16| self.value(*number).is_some();
-        if OF_ONE_KEY.iter().any(is_set) {
+        if OF_ONE_KEY.iter().any(|number| self.has(*number)) {
             let (key, mode) = (self.key()?, self.mode()?);
             parts.push(Part { key, mode });
         }
@@ -282,12 +315,11 @@ impl Registers {
 
     /// The key of the lock, from a path or from the canonical bytes of its pairs.
     pub(super) fn key(&self) -> Result<Key, RegisterError> {
-        match (self.text(n::LOCK_NAME), self.text(n::KEY_VALUES)) {
-            (Some(name), None) => {
-                let path = core::str::from_utf8(name).ok();
-                let key = path.and_then(|path| Key::from_path(path).ok());
+        match (self.value(n::LOCK_NAME), self.text(n::KEY_VALUES)) {
+            (Some(RegisterValue::Path(Some(key))), None) => Ok(key.clone()),
+            (Some(_), None) => {
                 let what = "a path of 1 to 1024 bytes of UTF-8 was expected";
-                key.ok_or(bad_value(n::LOCK_NAME, what))
+                Err(bad_value(n::LOCK_NAME, what))
             }
             (None, Some(pairs)) => Key::parse(pairs.clone()).map_err(|_| {
                 let what = "the canonical bytes of pairs were expected";

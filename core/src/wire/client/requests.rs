@@ -168,7 +168,7 @@ pub(super) fn read(
     shared: &Shared,
     execute: u16,
     hides: bool,
-) -> Result<Request, RegisterError> {
+) -> Result<Box<Request>, RegisterError> {
     if let Some(bad) = registers.spoiled() {
         return Err(bad);
     }
@@ -180,7 +180,7 @@ pub(super) fn read(
     let ask = plain(registers, execute)?;
     let client = client(registers, matches!(ask, Ask::Acquire(_)))?;
     let trace = registers.bytes16(n::TRACE).map_or(0, u128::from_be_bytes);
-    Ok(Request {
+    Ok(Box::new(Request {
         zone,
         principal: Principal::default(),
         on_behalf_of: other_user(registers),
@@ -201,7 +201,7 @@ pub(super) fn read(
         } else {
             ask
         },
-    })
+    }))
 }
 
 fn other_user(registers: &Registers) -> Option<Box<str>> {

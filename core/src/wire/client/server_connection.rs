@@ -12,10 +12,11 @@ use crate::ids::SessionId;
 use crate::machine::answer::{Answer, Refusal};
 use crate::node::input::{Ask, Request};
 use crate::node::output::{Failure, Reply};
+use crate::sequence_map::SequenceMap;
 use crate::time::HostTime;
 use crate::token::PublicKey;
 use crate::wire::codes;
-use alloc::collections::BTreeMap;
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use bytes::{Buf, BytesMut};
 
@@ -25,7 +26,7 @@ pub struct Asked {
     /// The request's number on this connection, which is `Tag::request`. It is never used twice.
     pub number: u64,
     /// The decoded request.
-    pub request: Request,
+    pub request: Box<Request>,
 }
 
 /// What the connection remembers of a request until its last answer.
@@ -55,7 +56,7 @@ pub struct ServerConnection {
     is_known: bool,
     streams: Vec<Registers>,
     stream: u32,
-    open: BTreeMap<u64, OpenRequest>,
+    open: SequenceMap<OpenRequest>,
     next: u64,
     proved: ProvedSessions,
 }
@@ -124,7 +125,7 @@ impl ServerConnection {
             is_known: false,
             streams: Vec::new(),
             stream: 0,
-            open: BTreeMap::new(),
+            open: SequenceMap::default(),
             next: 1,
             proved: ProvedSessions::default(),
         };
@@ -166,7 +167,7 @@ impl ServerConnection {
         reply: &Reply,
         out: &mut BytesMut,
     ) -> bool {
-        let Some(open) = self.open.get(&number) else {
+        let Some(open) = self.open.get(number) else {
             return false;
         };
 
@@ -188,14 +189,14 @@ impl ServerConnection {
             self.is_known = !matches!(reply, Reply::Failed(Failure::Unauthenticated(_)));
         }
         if answers::is_last(reply) {
-            self.open.remove(&number);
+            self.open.remove(number);
         }
         true
     }
 
     /// The numbers of all requests that wait for their last answer.
     pub fn open(&self) -> impl Iterator<Item = u64> {
-        self.open.keys().copied()
+        self.open.iter().map(|(number, _)| number)
     }
 
     /// Lets the connection use a session that it opened, or whose secret it sent.
@@ -235,13 +236,18 @@ impl ServerConnection {
     }
 
     fn registers(&mut self) -> &mut Registers {
-        assert!(self.stream < STREAMS_MAX, "a stream is checked when chosen");
         let stream = usize::try_from(self.stream).unwrap_or_default();
         if self.streams.len() <= stream {
-            self.streams.resize_with(stream + 1, Registers::default);
+            self.add_streams(stream);
         }
         let registers = self.streams.get_mut(stream);
         registers.expect("the streams were just made as many")
+    }
+
+    #[cold]
+    fn add_streams(&mut self, last: usize) {
+        assert!(self.stream < STREAMS_MAX, "a stream is checked when chosen");
+        self.streams.resize_with(last + 1, Registers::default);
     }
 
     fn take(

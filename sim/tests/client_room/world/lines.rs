@@ -103,7 +103,7 @@ impl World {
                     request: one.number,
                 },
             );
-            self.node(at, Input::request(tag, request));
+            self.node(at, Input::request(tag, *request));
         }
     }
 

@@ -15,7 +15,7 @@ fn survive(bytes: &[u8]) {
     let mut buffer = BytesMut::from(bytes);
     let _ = server.read(&config(), &mut buffer, &mut asked, &mut out);
     for one in asked {
-        let Request { client, ask, .. } = one.request;
+        let Request { client, ask, .. } = *one.request;
         if ask == Ask::Me {
             continue; // with an API key, which `ClientConnection::authenticate` sends
         }

@@ -219,7 +219,7 @@ fn every_request_is_heard_as_it_was_said() {
             ask,
         };
         assert_eq!(asked.len(), 1, "{name}");
-        assert_eq!(asked[0].request, request, "{name}");
+        assert_eq!(*asked[0].request, request, "{name}");
     }
 }
 
