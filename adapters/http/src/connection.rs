@@ -18,13 +18,16 @@ use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::time::Duration;
-use tenure_rt::http::{Executor, Timer};
+use tenure_rt::http::Executor;
 use tenure_rt::net::Stream;
 use tenure_rt::select;
 use tenure_rt::tls::User;
 
-/// How long a connection may be idle between two requests, or take to send a head.
-pub(crate) const HEAD_PATIENCE: Duration = Duration::from_secs(60);
+/// How long a connection may have no open request. A request is open once its head has arrived.
+pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a connection that has had no request may take to close. Hyper would wait for the rest of
+/// a first head.
+const UNUSED_CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The maximum size of a connection's buffer, and of a head. For a longer head hyper itself
 /// answers, without a document.
 const BUFFER_BYTES_MAX: u32 = 64 << 10;
@@ -40,8 +43,6 @@ pub(crate) fn protocols() -> auto::Builder<Executor> {
     // does not see the end, but `Socket` does.
     bound
         .http1()
-        .timer(Timer)
-        .header_read_timeout(HEAD_PATIENCE)
         .max_buf_size(BUFFER_BYTES_MAX as usize)
         .half_close(false);
     bound
@@ -54,7 +55,7 @@ pub(crate) fn protocols() -> auto::Builder<Executor> {
     bound
 }
 
-/// Serves a connection until its client disconnects, or has sent no request for `patience`. Returns
+/// Serves a connection until its client disconnects, or has sent no request for `timeout`. Returns
 /// false if the client did not speak HTTP.
 ///
 /// The first bytes show the version of HTTP.
@@ -62,7 +63,7 @@ pub(crate) async fn connection(
     stream: Stream,
     from: SocketAddr,
     router: Router,
-    patience: Duration,
+    mut timeout: Duration,
 ) -> bool {
     let open = OpenRequests::default();
     let (waits, mut waiting) = Count::new();
@@ -83,18 +84,20 @@ pub(crate) async fn connection(
             .limited_by(permit.clone());
         let (router, request) = (router.clone(), request.map(Body::new));
         let open = open.one_more();
-        // The request counts as open until the body of its answer is dropped, with this closure.
-        let keep_open = move |error| {
-            let _open = &open;
-            error
-        };
         let keep_place = move |body| match permit {
             Some(permit) => permit.keep_for(body),
             None => body,
         };
         async move {
-            let answer = router.serve(request, source).await.map(keep_place);
-            Ok::<_, Infallible>(answer.map(|body| body.map_err(keep_open)))
+            let answer = router.serve(request, source).await;
+            // A stream counts as open until it is dropped, with this closure. Another answer does not,
+            // or a client that does not read it would keep the connection forever.
+            let open = matches!(answer.body(), Body::Parts(_)).then_some(open);
+            let keep_open = move |error| {
+                let _open = &open;
+                error
+            };
+            Ok::<_, Infallible>(answer.map(|body| keep_place(body).map_err(keep_open)))
         }
     });
     let bound = protocols();
@@ -116,7 +119,10 @@ pub(crate) async fn connection(
                 tracing::debug!(%from, "a client disconnected while it waited for a lock");
                 return true;
             }
-            () = open.none_for(patience) => served.as_mut().graceful_shutdown(),
+            () = open.none_for(timeout) => served.as_mut().graceful_shutdown(),
+        }
+        if !open.has_had_any() {
+            timeout = timeout.min(UNUSED_CLOSE_TIMEOUT);
         }
     }
     true

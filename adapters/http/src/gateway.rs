@@ -5,7 +5,6 @@
 //! the node learns that the caller disconnected, and a grant that the caller did not get is
 //! released.
 
-use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
@@ -17,16 +16,17 @@ use tenure_core::machine::answer::Answer;
 use tenure_core::machine::command::Client;
 use tenure_core::node::input::{Admin, Ask, Proof, Query, Request, Timing};
 use tenure_core::node::output::{Failure, Reply};
+use tenure_core::sequence_map::SequenceMap;
 use tenure_core::time::HostTime;
 use tenure_core::token::PublicKey;
 use tenure_host::{ArrivalClock, Conn, Full, NodeSender, Replies, Stopped};
 use tenure_rt::sync::Notify;
-use tenure_rt::{JoinHandle, clock, lock, spawn, yield_now};
+use tenure_rt::{JoinHandle, clock, lock, select, spawn, yield_now};
 
 /// The pause before a failed release is repeated.
 const AGAIN_PAUSE: Duration = Duration::from_millis(250);
 /// How long a client's request waits for its first reply. A node that runs answers earlier.
-const REPLY_PATIENCE: Duration = REQUEST_PATIENCE.saturating_add(Duration::from_secs(1));
+const REPLY_TIMEOUT: Duration = REQUEST_PATIENCE.saturating_add(Duration::from_secs(1));
 
 /// While more pages than this wait for the HTTP thread, the node builds no further answers to queries.
 const PAGES_MAX: usize = 4;
@@ -49,7 +49,7 @@ struct GatewayState {
 /// has at most two replies, and disconnects once.
 #[derive(Default)]
 struct Mailbox {
-    replies: Vec<(u64, Reply)>,
+    replies: Vec<(u64, Box<Reply>)>,
     /// How many of the replies are pages.
     pages: usize,
     /// Calls whose callers disconnected, and whether the caller will ask again.
@@ -62,7 +62,9 @@ struct Mailbox {
 #[derive(Default)]
 struct Calls {
     next: u64,
-    waiting: BTreeMap<u64, ReplySlot>,
+    waiting: SequenceMap<ReplySlot>,
+    /// No call with a lower number can become overdue any more.
+    first_timed: u64,
     is_closed: bool,
 }
 
@@ -70,8 +72,11 @@ struct Calls {
 struct ReplySlot {
     /// The latest reply. It replaces "queued", which no longer matters once the final reply is
     /// known.
-    reply: Option<Reply>,
+    reply: Option<Box<Reply>>,
     waker: Option<Waker>,
+    /// When the first reply is overdue, because the node's thread is blocked.
+    reply_by: Option<HostTime>,
+    is_overdue: bool,
 }
 
 /// Whether a caller can ask for its grant again if it disconnects before it gets the reply. The
@@ -82,13 +87,13 @@ const fn is_kept(number: u64) -> bool {
 
 /// The request that takes back the grant in a reply that no caller took. If the caller can ask for
 /// the grant again, only a lock without a timeout is taken back, after a while.
-fn orphan(number: u64, reply: Option<Reply>) -> Option<(ZoneId, Ask)> {
-    let Some(Reply::Decided {
+fn orphan(number: u64, reply: Option<Box<Reply>>) -> Option<(ZoneId, Ask)> {
+    let Reply::Decided {
         answer: Answer::Granted(grant),
         token: Some(token),
         unheard,
         ..
-    }) = reply
+    } = *reply?
     else {
         return None;
     };
@@ -133,7 +138,13 @@ impl Gateway {
             arrivals,
             shared,
         });
-        let sorting = spawn(sort_mail(Arc::clone(&gateway)));
+        let served = Arc::clone(&gateway);
+        let sorting = spawn(async move {
+            select! { biased;
+                () = sort_mail(&served) => {}
+                () = time_out_calls(&served.shared) => {}
+            }
+        });
         Ok((gateway, sorting))
     }
 
@@ -144,12 +155,12 @@ impl Gateway {
 
     /// Sends a request to the node.
     pub(crate) fn call(&self, request: Request) -> Result<Call<'_>, Full> {
-        let mut call = self.new_call(&request);
         let may_take_long = matches!(
             request.ask.inner(),
             Ask::Watch(_) | Ask::Read(Query::Snapshot)
         );
-        call.reply_by = (!may_take_long).then(|| clock::now().plus(REPLY_PATIENCE));
+        let reply_by = (!may_take_long).then(|| clock::now().plus(REPLY_TIMEOUT));
+        let mut call = self.new_call(&request, reply_by);
         let sent = self.conn.request(call.number, request);
         // The host must not hear of a disconnect from a call that it does not know.
         call.is_over = sent.is_err();
@@ -169,26 +180,31 @@ impl Gateway {
             timing: Timing::default(),
             ask,
         };
-        let mut call = self.new_call(&request);
+        let mut call = self.new_call(&request, None);
         self.conn.insist(call.number, request).await;
         call.reply().await
     }
 
-    fn new_call(&self, request: &Request) -> Call<'_> {
+    fn new_call(&self, request: &Request, reply_by: Option<HostTime>) -> Call<'_> {
         // A client with a key may send a retry to get the answer. A holder whose conversion gets no
         // answer continues as if it had been refused.
         let is_kept = request.client != Client::None || matches!(request.ask, Ask::Convert(_));
         let mut calls = lock(&self.shared.calls);
         calls.next += 1;
         let number = calls.next << 1 | u64::from(is_kept);
-        calls.waiting.insert(number, ReplySlot::default());
+        calls.waiting.insert(
+            number,
+            ReplySlot {
+                reply_by,
+                ..ReplySlot::default()
+            },
+        );
         drop(calls);
         Call {
             shared: &self.shared,
             number,
             is_over: false,
             returns: false,
-            reply_by: None,
             key: None,
         }
     }
@@ -227,8 +243,6 @@ pub(crate) struct Call<'a> {
     number: u64,
     is_over: bool,
     returns: bool,
-    /// When the first reply is overdue, because the node's thread is blocked.
-    reply_by: Option<HostTime>,
     /// The caller's public key, to which the token of the grant is bound, if any.
     pub(crate) key: Option<PublicKey>,
 }
@@ -236,28 +250,24 @@ pub(crate) struct Call<'a> {
 impl Call<'_> {
     /// The next reply. After "queued" there is another one.
     pub(crate) async fn reply(&mut self) -> Result<Reply, NoAnswer> {
-        let patience = self.reply_by.map(|end| end.since(clock::now()));
-        let reply = poll_fn(|context| self.poll_reply(context));
-        let reply = match patience {
-            Some(patience) => clock::timeout(patience, reply).await.ok_or(NoAnswer)?,
-            None => reply.await,
-        };
-        self.reply_by = None;
-        reply
+        poll_fn(|context| self.poll_reply(context)).await
     }
 
     fn poll_reply(&mut self, context: &Context<'_>) -> Poll<Result<Reply, NoAnswer>> {
         assert!(!self.is_over, "nothing follows the last reply");
         let mut calls = lock(&self.shared.calls);
         let is_closed = calls.is_closed;
-        let waiting = calls.waiting.get_mut(&self.number);
+        let waiting = calls.waiting.get_mut(self.number);
         let waiting = waiting.expect("a call is known until it is dropped");
         if let Some(reply) = waiting.reply.take() {
             self.is_over = self.returns || is_last(&reply);
-            return Poll::Ready(Ok(reply));
+            return Poll::Ready(Ok(*reply));
         }
         if is_closed {
             self.is_over = true;
+            return Poll::Ready(Err(NoAnswer));
+        }
+        if waiting.is_overdue {
             return Poll::Ready(Err(NoAnswer));
         }
         waiting.waker = Some(context.waker().clone());
@@ -275,7 +285,7 @@ impl Call<'_> {
 
 impl Drop for Call<'_> {
     fn drop(&mut self) {
-        let waiting = lock(&self.shared.calls).waiting.remove(&self.number);
+        let waiting = lock(&self.shared.calls).waiting.remove(self.number);
         if !self.is_over {
             let reply = waiting.and_then(|waiting| waiting.reply);
             let mut mailbox = lock(&self.shared.mailbox);
@@ -318,14 +328,14 @@ const fn is_page(reply: &Reply) -> bool {
 /// The host's side of the mailbox.
 struct Mail {
     shared: Arc<GatewayState>,
-    batch: Vec<(u64, Reply)>,
+    batch: Vec<(u64, Box<Reply>)>,
     /// Whether the mailbox had too many pages after the last flush.
     is_congested: bool,
 }
 
 impl Replies for Mail {
     fn deliver(&mut self, request: u64, reply: Reply) {
-        self.batch.push((request, reply));
+        self.batch.push((request, Box::new(reply)));
     }
 
     fn flush(&mut self) {
@@ -356,7 +366,7 @@ impl Drop for Mail {
 
 /// Distributes the host's replies, and tells the host which callers disconnected, until the host
 /// stops.
-async fn sort_mail(gateway: Arc<Gateway>) {
+async fn sort_mail(gateway: &Arc<Gateway>) {
     let shared = &gateway.shared;
     let mut mail = Mailbox::default();
     loop {
@@ -383,12 +393,38 @@ async fn sort_mail(gateway: Arc<Gateway>) {
     }
 }
 
+/// Ends the waits for first replies that are overdue, forever. All calls share its timer.
+async fn time_out_calls(shared: &GatewayState) {
+    loop {
+        let next = lock(&shared.calls).time_out(clock::now());
+        clock::sleep_until(next).await;
+    }
+}
+
 impl Calls {
+    /// Wakes the calls that are overdue. Returns when the next one can be, since all have the same
+    /// timeout.
+    fn time_out(&mut self, now: HostTime) -> HostTime {
+        loop {
+            let timed = |(number, slot): (u64, &ReplySlot)| Some((number, slot.reply_by?));
+            let Some((number, due)) = self.waiting.iter_from(self.first_timed).find_map(timed)
+            else {
+                return now.plus(REPLY_TIMEOUT);
+            };
+            self.first_timed = number;
+            let Some(slot) = self.waiting.get_mut(number).filter(|_| due <= now) else {
+                return due;
+            };
+            (slot.reply_by, slot.is_overdue) = (None, true);
+            slot.wake();
+        }
+    }
+
     /// Gives each reply to its call. A grant whose call is gone becomes an orphan.
     fn hand_out(&mut self, mail: &mut Mailbox) {
         for (number, reply) in mail.replies.drain(..) {
-            if let Some(waiting) = self.waiting.get_mut(&number) {
-                waiting.reply = Some(reply);
+            if let Some(waiting) = self.waiting.get_mut(number) {
+                (waiting.reply, waiting.reply_by, waiting.is_overdue) = (Some(reply), None, false);
                 waiting.wake();
             } else {
                 mail.orphans.extend(orphan(number, Some(reply)));
@@ -396,7 +432,7 @@ impl Calls {
         }
         if mail.is_closed {
             self.is_closed = true;
-            self.waiting.values_mut().for_each(ReplySlot::wake);
+            self.waiting.iter_mut().for_each(|(_, slot)| slot.wake());
         }
     }
 }

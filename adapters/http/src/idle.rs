@@ -1,5 +1,5 @@
-//! Notices when a connection is idle. Hyper itself has no timeout for the first bytes, or for the
-//! next request of HTTP/2.
+//! Notices when a connection is idle. Hyper's own timeout sets a timer for each request, and covers
+//! neither the first bytes nor HTTP/2.
 //!
 //! A request only leaves a note. It wakes no task and moves no timer.
 
@@ -27,11 +27,16 @@ impl OpenRequests {
         OpenRequest(Arc::clone(&self.0))
     }
 
-    /// Returns when no request has been open for `patience`, counted from this call at the earliest.
-    pub(crate) async fn none_for(&self, patience: Duration) {
+    pub(crate) fn has_had_any(&self) -> bool {
+        let Activity { open, last_end } = *lock(&self.0);
+        open > 0 || last_end.is_some()
+    }
+
+    /// Returns when no request has been open for `timeout`, counted from this call at the earliest.
+    pub(crate) async fn none_for(&self, timeout: Duration) {
         let mut since = clock::now();
         loop {
-            clock::sleep_until(since.plus(patience)).await;
+            clock::sleep_until(since.plus(timeout)).await;
             let Activity { open, last_end } = *lock(&self.0);
             since = match last_end {
                 _ if open > 0 => clock::now(),
@@ -57,17 +62,17 @@ mod tests {
     use tenure_rt::{block_on, clock};
 
     #[test]
-    fn the_patience_counts_from_the_end_of_the_last_request() {
-        let patience = Duration::from_millis(100);
+    fn the_timeout_counts_from_the_end_of_the_last_request() {
+        let timeout = Duration::from_millis(100);
         let checked = block_on(async {
             let requests = OpenRequests::default();
             let open = requests.one_more();
-            let mut idle = Box::pin(requests.none_for(patience));
-            assert!(clock::timeout(patience * 3 / 2, &mut idle).await.is_none());
+            let mut idle = Box::pin(requests.none_for(timeout));
+            assert!(clock::timeout(timeout * 3 / 2, &mut idle).await.is_none());
             let end = clock::now();
             drop(open);
             idle.await;
-            assert!(clock::now().since(end) >= patience);
+            assert!(clock::now().since(end) >= timeout);
         });
         checked.expect("the runtime starts");
     }

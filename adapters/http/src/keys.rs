@@ -14,8 +14,10 @@ use tenure_core::values;
 /// The key in the rest of a path, which is still escaped. A `:` in its last part begins a verb. One
 /// that belongs to the name is escaped as `%3A`.
 pub(crate) fn of_path(raw: &str) -> Result<Key, Problem> {
-    let last = raw.rsplit('/').next().unwrap_or(raw);
-    if let Some((_, verb)) = last.split_once(':') {
+    let last = || raw.rsplit('/').next().unwrap_or(raw);
+    if raw.contains(':')
+        && let Some((_, verb)) = last().split_once(':')
+    {
         let detail = format!(
             "unknown action `:{}`; write %3A for a `:` in a name",
             verb.chars().take(32).collect::<String>()
@@ -24,8 +26,9 @@ pub(crate) fn of_path(raw: &str) -> Result<Key, Problem> {
     }
     let bad = |detail: String| Problem::bad_value("path", detail);
     let text = unescape(raw.as_bytes()).map_err(|detail| bad(detail.to_owned()))?;
-    let mut parts = raw.split('/').map(|part| unescape(part.as_bytes()));
-    if text.contains('.') && parts.any(|part| part.is_ok_and(|part| part == "." || part == "..")) {
+    let parts = || raw.split('/').map(|part| unescape(part.as_bytes()));
+    if text.contains('.') && parts().any(|part| part.is_ok_and(|part| part == "." || part == ".."))
+    {
         let detail = "clients and proxies remove `.` and `..` from an address, which would name another lock: \
                       write the `/` beside them as %2F";
         return Err(bad(detail.to_owned()));

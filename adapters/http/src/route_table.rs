@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 
 /// The routes of each [`area`]. Those with a verb are first, since the name of a user may contain a
 /// `:`, and only a known verb is one.
-static TABLE: LazyLock<BTreeMap<&str, Vec<Route>>> = LazyLock::new(|| {
+static TABLE: LazyLock<BTreeMap<&[u8], Vec<Route>>> = LazyLock::new(|| {
     let mut table = BTreeMap::<_, Vec<Route>>::new();
     for operation in OPERATIONS {
         let routes = table.entry(area(operation.path)).or_default();
@@ -46,8 +46,9 @@ enum Names {
 }
 
 /// The second part of a path, such as `locks`. It is never a name that a client chooses.
-fn area(path: &str) -> &str {
-    path.split('/').nth(2).unwrap_or_default()
+fn area(path: &str) -> &[u8] {
+    let part = path.as_bytes().split(|byte| *byte == b'/').nth(2);
+    part.unwrap_or_default()
 }
 
 /// The operation with this method and address, and the position of the name in `path`. Of an address

@@ -2,7 +2,7 @@
 
 use crate::answer_limit::AnswerLimit;
 use crate::body::Body;
-use crate::connection::{HEAD_PATIENCE, connection, protocols};
+use crate::connection::{IDLE_TIMEOUT, connection, protocols};
 use crate::context::{AppState, WAIT_MARGIN};
 use crate::gateway::Gateway;
 use crate::keyring::Keyrings;
@@ -173,7 +173,7 @@ pub async fn serve(listener: Listener, served: Served) -> Result<(), ServeError>
 /// Serves one connection. Returns false if the client did not speak HTTP.
 async fn greeted(incoming: Incoming, from: SocketAddr, router: Router) -> bool {
     match incoming.greet().await {
-        Ok(stream) => connection(stream, from, router, HEAD_PATIENCE).await,
+        Ok(stream) => connection(stream, from, router, IDLE_TIMEOUT).await,
         Err(error) => {
             tracing::debug!(%from, %error, "the TLS handshake with a client failed");
             true

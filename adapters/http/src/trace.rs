@@ -82,7 +82,7 @@ impl<'a> TracedRequest<'a> {
         };
         self.metrics.count(response.status());
         self.answered = Some(response.status());
-        if let Ok(name) = HeaderValue::try_from(self.trace.to_string()) {
+        if let Ok(name) = HeaderValue::from_bytes(&self.trace.hex_digits()) {
             response.headers_mut().insert(REQUEST_ID, name);
         }
         response

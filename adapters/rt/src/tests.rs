@@ -223,17 +223,6 @@ fn a_peer_that_does_not_read_is_not_read_from() {
     .expect("the runtime starts");
 }
 
-#[test]
-fn a_hyper_timer_measures_time() {
-    use hyper::rt::Timer;
-    block_on(async {
-        let begin = clock::now();
-        crate::http::Timer.sleep(Duration::from_millis(2)).await;
-        assert!(clock::now().since(begin) >= Duration::from_millis(2));
-    })
-    .expect("the runtime starts");
-}
-
 /// Some addresses of a name may be silent, and some may have no listener.
 #[test]
 fn the_first_address_of_a_name_at_which_a_server_answers_is_taken() {

@@ -5,7 +5,7 @@ use super::http2::serve_one;
 use super::sockets::{exchange, serve_at_free_port};
 use super::world::{World, test};
 use crate::body::Response;
-use crate::connection::HEAD_PATIENCE;
+use crate::connection::IDLE_TIMEOUT;
 use crate::fields::{BODY_BYTES_MAX, read_within};
 use crate::lasting::lasting;
 use bytes::BytesMut;
@@ -322,7 +322,7 @@ fn a_client_that_never_ends_its_request_head_is_disconnected() {
                 }
             }
         };
-        assert!(clock::timeout(HEAD_PATIENCE / 3, drops).await.is_some());
+        assert!(clock::timeout(IDLE_TIMEOUT / 3, drops).await.is_some());
     });
 }
 

@@ -3,7 +3,7 @@
 use super::sockets::serve_at_free_port;
 use super::world::{World, bytes_of, test};
 use crate::body::Body;
-use crate::connection::{HEAD_PATIENCE, STREAMS_MAX, connection};
+use crate::connection::{IDLE_TIMEOUT, STREAMS_MAX, connection};
 use crate::page_limit::LISTS_MAX;
 use bytes::BytesMut;
 use http::{Request, Response};
@@ -114,7 +114,7 @@ fn a_caller_that_hangs_up_in_the_middle_of_a_frame_leaves_the_queue() {
         // `:method: POST`, `:scheme: http`, and a literal `:path` (RFC 7541, appendix A).
         let head = [&[0x83, 0x86, 0x04, 30], PATH].concat();
         let said = [
-            b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec(),
+            PREFACE.to_vec(),
             frame(4, 0, 0, &[]),
             frame(1, 0b101, 1, &head),
             frame(6, 0, 0, &[0; 8])[..12].to_vec(),
@@ -200,25 +200,79 @@ fn an_idle_connection_is_closed_and_a_waiting_one_is_not() {
     test(async {
         let world = World::real().await;
         let patience = Duration::from_millis(50);
-        // Hyper itself waits forever for the rest of this line.
-        let mut silent = Stream::connect(serve_one(&world, patience).await)
-            .await
-            .expect("it listens");
-        silent
-            .write_all(&mut BytesMut::from("PRI * HTTP/2.0"))
-            .await
-            .expect("it is connected");
-        let mut heard = BytesMut::new();
-        let read = clock::timeout(HEAD_PATIENCE / 3, silent.read(&mut heard)).await;
-        assert!(read.is_some_and(|read| read.is_ok_and(|bytes| bytes == 0)));
+        // Hyper itself waits forever for the rest of each of these.
+        let answered = "GET /healthz HTTP/1.1\r\nhost: localhost\r\n\r\n";
+        let unfinished = "GET /healthz HTTP/1.1\r\nhost: l";
+        for sent in [
+            "",
+            "PRI * HTTP/2.0",
+            unfinished,
+            answered,
+            &[answered, unfinished].concat(),
+        ] {
+            let silent = Stream::connect(serve_one(&world, patience).await).await;
+            let mut silent = silent.expect("it listens");
+            let written = silent.write_all(&mut BytesMut::from(sent)).await;
+            written.expect("it is connected");
+            let heard = read_to_end(&mut silent).await;
+            assert_eq!(
+                heard.starts_with(b"HTTP/1.1 200"),
+                sent.starts_with(answered)
+            );
+        }
 
         assert_eq!(world.post(LOCK).await.status, 200);
         let (caller, closed) = Caller::connect(serve_one(&world, patience).await).await;
         let waited = caller.post("/v1/locks/deploy/prod?wait=300ms").await;
         assert_eq!(waited.status(), 423);
-        let closed = clock::timeout(HEAD_PATIENCE / 3, closed);
+        let closed = clock::timeout(IDLE_TIMEOUT / 3, closed);
         assert!(closed.await.is_some(), "it is silent, and connected");
     });
+}
+
+#[test]
+fn a_connection_that_reads_no_answer_is_closed() {
+    test(async {
+        let world = World::real().await;
+        let address = serve_one(&world, Duration::from_millis(200)).await;
+        let mut stream = Stream::connect(address).await.expect("it listens");
+        let no_window = frame(4, 0, 0, &[0, 4, 0, 0, 0, 0]);
+        let get = frame(1, 5, 1, b"\x82\x86\x04\x08/healthz\x01\x09localhost");
+        let sent = [PREFACE, &no_window, &get].concat();
+        let written = stream.write_all(&mut BytesMut::from(&*sent)).await;
+        written.expect("it is connected");
+        assert!(has_goaway(&read_to_end(&mut stream).await));
+    });
+}
+
+#[test]
+fn a_connection_without_a_request_is_told_that_it_ends() {
+    test(async {
+        let world = World::real().await;
+        let address = serve_one(&world, Duration::from_millis(500)).await;
+        let mut stream = Stream::connect(address).await.expect("it listens");
+        let sent = [PREFACE, &frame(4, 0, 0, &[])].concat();
+        let written = stream.write_all(&mut BytesMut::from(&*sent)).await;
+        written.expect("it is connected");
+        assert!(has_goaway(&read_to_end(&mut stream).await));
+    });
+}
+
+const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+
+fn has_goaway(frames: &[u8]) -> bool {
+    let head = &frame(7, 0, 0, &[0; 8])[..9];
+    frames.windows(head.len()).any(|bytes| bytes == head)
+}
+
+/// All that the server sends until it closes the connection.
+async fn read_to_end(stream: &mut Stream) -> BytesMut {
+    let mut received = BytesMut::new();
+    let read = async { while stream.read(&mut received).await.expect("it is not reset") > 0 {} };
+    clock::timeout(IDLE_TIMEOUT / 3, read)
+        .await
+        .expect("the server closes it");
+    received
 }
 
 #[test]
