@@ -11,6 +11,7 @@ mod controller;
 mod crowd;
 mod cut;
 mod dev;
+mod distance_bench;
 mod doctor;
 mod drain;
 mod durable;

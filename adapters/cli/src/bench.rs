@@ -23,9 +23,11 @@ mod warm_up;
 use crate::access;
 use crate::args::endpoint;
 use crate::exit::{Code, Exit};
+use clap::builder::RangedU64ValueParser;
 use clap::{ArgGroup, Args};
 use own::LocalCluster;
 use report::{RunReport, Samples};
+use rustix::process::Signal;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -35,8 +37,9 @@ use std::time::Duration;
 use tenure_core::time::HostTime;
 use tenure_core::token::ApiKey;
 use tenure_rt::net::Dialer;
+use tenure_rt::signal::Signals;
 use tenure_rt::sync::mpsc;
-use tenure_rt::{JoinHandle, block_on, clock, spawn};
+use tenure_rt::{JoinHandle, block_on, clock, select, spawn};
 use usage::ResourceUsage;
 
 /// How the clients of a run reach the servers.
@@ -52,6 +55,10 @@ trait Servers {
     fn target(&self, speaks: Speaks) -> Target;
     /// Whether the default warm-up is over. Ask only while the servers are under load.
     fn is_warm(&self) -> Result<bool, Exit>;
+    /// Whether the servers still use the disk for the load that has ended.
+    fn are_busy(&self) -> bool {
+        false
+    }
     /// What all servers together have used so far.
     fn usage(&self) -> Result<ResourceUsage, Exit>;
 }
@@ -111,7 +118,7 @@ pub(crate) struct Bench {
     #[arg(long, conflicts_with_all = ["endpoints", "failover", "catch_up", "waiters", "listeners"])]
     pub(crate) tls: bool,
     /// Measure failover instead: kill the leader this many times, and stop it as often. Prints the time until a client
-    /// of another server has its next lock.
+    /// of another server has its next lock. Then do the same to a follower, and print the longest cycle.
     #[arg(long, value_name = "TIMES", conflicts_with_all = ["endpoints", "contend", "http"],
           value_parser = clap::value_parser!(u16).range(1..=1000))]
     pub(crate) failover: Option<u16>,
@@ -121,10 +128,12 @@ pub(crate) struct Bench {
     pub(crate) catch_up: bool,
     /// Let this many other clients wait for a lock over HTTP at one server. Prints the effect on the measured clients, and the
     /// memory for each waiting one.
-    #[arg(long, value_name = "N", default_value_t = 0, conflicts_with_all = ["endpoints", "failover", "catch_up"])]
+    #[arg(long, value_name = "N", default_value_t = 0, conflicts_with_all = ["endpoints", "failover", "catch_up"],
+          value_parser = RangedU64ValueParser::<usize>::new().range(..=1_000_000))]
     pub(crate) waiters: usize,
     /// As --waiters, with clients that receive the events of the lock as server-sent events.
-    #[arg(long, value_name = "N", default_value_t = 0, conflicts_with_all = ["endpoints", "failover", "catch_up"])]
+    #[arg(long, value_name = "N", default_value_t = 0, conflicts_with_all = ["endpoints", "failover", "catch_up"],
+          value_parser = RangedU64ValueParser::<usize>::new().range(..=1_000_000))]
     pub(crate) listeners: usize,
     /// Compare with as many servers of another build: the path of its tenure program.
     #[arg(long, value_name = "PROGRAM")]
@@ -169,7 +178,15 @@ trait BenchResult {
 }
 
 pub(crate) fn run(bench: &Bench) -> Result<(), Exit> {
-    let outcome = block_on(measured(bench))??;
+    let outcome = block_on(async {
+        let mut stop = Signals::listen([Signal::TERM, Signal::INT].map(Signal::as_raw))?;
+        // Dropping the measurement ends its servers, and removes their files.
+        select! { biased;
+            signal = stop.recv() => Ok(Err(signal)),
+            outcome = measured(bench) => outcome.map(Ok),
+        }
+    })??;
+    let outcome = outcome.unwrap_or_else(|signal| std::process::exit(128 + signal));
     let text = match bench.json {
         true => outcome.json(),
         false => outcome.table(),

@@ -181,6 +181,13 @@ impl Servers for LocalCluster {
         Ok(self.warm_up.is_over(clock::now(), shortest_log))
     }
 
+    /// A server fills its next segment with pauses, which takes seconds.
+    fn are_busy(&self) -> bool {
+        let folders = (1..=self.dev.count).map(|member| self.dev.settings(member).data.join("wal"));
+        let mut files = folders.flat_map(std::fs::read_dir).flatten().flatten();
+        files.any(|file| file.path().extension().is_some_and(|it| it == "new"))
+    }
+
     fn usage(&self) -> Result<ResourceUsage, Exit> {
         let add = |total: ResourceUsage, server: &ServerProcess| Ok(total.plus(&server.usage()?));
         self.servers.iter().try_fold(ResourceUsage::default(), add)

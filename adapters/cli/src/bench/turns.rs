@@ -1,8 +1,14 @@
 //! Measures several sides in turn, so that other load on the machine affects all alike.
 
+use super::own::PATIENCE;
 use super::{Bench, BenchResult, Measurement, Servers, Speaks, count};
 use crate::exit::Exit;
 use crate::print::joined;
+use std::time::Duration;
+use tenure_rt::clock;
+
+/// How often the bench looks whether the servers of the last turn have come to rest.
+const POLL_PAUSE: Duration = Duration::from_millis(20);
 
 /// The results of two or more sides.
 pub(super) struct Comparison {
@@ -24,6 +30,11 @@ pub(super) async fn take_turns(
         let mut round = Vec::new();
         for (_, speaks, servers) in sides {
             round.push(count(bench, *speaks, *servers).await?);
+            // Otherwise the next side would share the disk with this one.
+            let until = clock::now().plus(PATIENCE);
+            while servers.are_busy() && clock::now() < until {
+                clock::sleep(POLL_PAUSE).await;
+            }
         }
         rounds.push(round);
     }

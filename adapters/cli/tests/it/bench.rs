@@ -1,7 +1,11 @@
 //! `tenure bench` measures servers that it starts itself.
 
 use crate::run::{assert_fails, output};
+use rustix::process::Signal;
 use serde_json::Value;
+use std::process::Command;
+use tenure_tests::members::{PATIENCE, wait_until};
+use tenure_tests::process::Process;
 
 /// The result of a bench with one server and one client, which counts for so many seconds.
 fn measure(seconds: &str, mode: &[&str]) -> Value {
@@ -37,6 +41,37 @@ fn each_mode_gives_figures_however_short_its_time() {
         }
     }
     a_program_that_is_no_server_is_named();
+    the_leader_and_a_follower_fail();
+    a_stop_signal_leaves_no_files();
+}
+
+fn a_stop_signal_leaves_no_files() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tenure"));
+    command.args([
+        "bench",
+        "--servers=1",
+        "--clients=1",
+        "--seconds=600",
+        "--data",
+    ]);
+    let mut bench = Process::start(command.arg(folder.path()));
+    let files = || std::fs::read_dir(&folder).expect("it is a folder").count();
+    wait_until("the bench has files", || files() > 0);
+    bench.signal(Signal::TERM);
+    assert_eq!((bench.end(PATIENCE).code(), files()), (Some(143), 0));
+}
+
+fn the_leader_and_a_follower_fail() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let data = folder.path().to_str().expect("it is text");
+    let ended = output(&["bench", "--json", "--data", data, "--failover", "1"]);
+    assert!(ended.status.success(), "{ended:?}");
+    let measured: Value = serde_json::from_slice(&ended.stdout).expect("it prints JSON");
+    for fault in ["killed", "stopped", "follower_killed", "follower_stopped"] {
+        let took = measured[format!("{fault}_worst_ms")].as_f64();
+        assert!(took > Some(0.0), "{fault}: {measured}");
+    }
 }
 
 fn a_program_that_is_no_server_is_named() {
