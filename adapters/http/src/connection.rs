@@ -10,7 +10,7 @@ use crate::page_limit::PageLimit;
 use crate::router::Router;
 use crate::source::Source;
 use http_body_util::BodyExt;
-use hyper::body::Incoming;
+use hyper::body::{Body as _, Frame, Incoming};
 use hyper::service::service_fn;
 use hyper::{Method, Request, Version};
 use hyper_util::server::conn::auto;
@@ -83,21 +83,21 @@ pub(crate) async fn connection(
             .counting((!is_http2).then(|| waits.clone()))
             .limited_by(permit.clone());
         let (router, request) = (router.clone(), request.map(Body::new));
-        let open = open.one_more();
+        let mut open = open.one_more();
         let keep_place = move |body| match permit {
             Some(permit) => permit.keep_for(body),
             None => body,
         };
         async move {
             let answer = router.serve(request, source).await;
-            // A stream counts as open until it is dropped, with this closure. Another answer does not,
-            // or a client that does not read it would keep the connection forever.
-            let open = matches!(answer.body(), Body::Parts(_)).then_some(open);
-            let keep_open = move |error| {
-                let _open = &open;
-                error
-            };
-            Ok::<_, Infallible>(answer.map(|body| keep_place(body).map_err(keep_open)))
+            // A stream may be silent, and stays open until its body is dropped. Other answers must be read,
+            // or a client that has stopped would keep them in memory forever.
+            if answer.body().size_hint().exact().is_some() {
+                open.end();
+            }
+            let answer = answer.map(keep_place);
+            let on_frame = move |_: &Frame<_>| open.note_activity();
+            Ok::<_, Infallible>(answer.map(|body| body.inspect_frame(on_frame)))
         }
     });
     let bound = protocols();

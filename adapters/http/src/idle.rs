@@ -15,21 +15,26 @@ pub(crate) struct OpenRequests(Arc<Mutex<Activity>>);
 #[derive(Clone, Copy, Default)]
 struct Activity {
     open: usize,
-    last_end: Option<HostTime>,
+    /// When a request last ended, or a part of an answer was sent.
+    last_at: Option<HostTime>,
 }
 
-/// Counts as an open request until it is dropped.
-pub(crate) struct OpenRequest(Arc<Mutex<Activity>>);
+/// Counts as an open request until it ends or is dropped.
+pub(crate) struct OpenRequest {
+    activity: Arc<Mutex<Activity>>,
+    is_open: bool,
+}
 
 impl OpenRequests {
     pub(crate) fn one_more(&self) -> OpenRequest {
         lock(&self.0).open += 1;
-        OpenRequest(Arc::clone(&self.0))
+        let (activity, is_open) = (Arc::clone(&self.0), true);
+        OpenRequest { activity, is_open }
     }
 
     pub(crate) fn has_had_any(&self) -> bool {
-        let Activity { open, last_end } = *lock(&self.0);
-        open > 0 || last_end.is_some()
+        let Activity { open, last_at } = *lock(&self.0);
+        open > 0 || last_at.is_some()
     }
 
     /// Returns when no request has been open for `timeout`, counted from this call at the earliest.
@@ -37,8 +42,8 @@ impl OpenRequests {
         let mut since = clock::now();
         loop {
             clock::sleep_until(since.plus(timeout)).await;
-            let Activity { open, last_end } = *lock(&self.0);
-            since = match last_end {
+            let Activity { open, last_at } = *lock(&self.0);
+            since = match last_at {
                 _ if open > 0 => clock::now(),
                 Some(end) if end > since => end,
                 _ => return,
@@ -47,11 +52,23 @@ impl OpenRequests {
     }
 }
 
+impl OpenRequest {
+    pub(crate) fn end(&mut self) {
+        if std::mem::take(&mut self.is_open) {
+            self.note_activity();
+            lock(&self.activity).open -= 1;
+        }
+    }
+
+    /// Starts the timeout of the connection anew.
+    pub(crate) fn note_activity(&self) {
+        lock(&self.activity).last_at = Some(clock::now());
+    }
+}
+
 impl Drop for OpenRequest {
     fn drop(&mut self) {
-        let mut activity = lock(&self.0);
-        activity.open -= 1;
-        activity.last_end = Some(clock::now());
+        self.end();
     }
 }
 
@@ -59,7 +76,31 @@ impl Drop for OpenRequest {
 mod tests {
     use super::OpenRequests;
     use std::time::Duration;
-    use tenure_rt::{block_on, clock};
+    use tenure_rt::{block_on, clock, select};
+
+    #[test]
+    fn each_part_of_an_answer_starts_the_timeout_anew() {
+        let timeout = Duration::from_millis(50);
+        let checked = block_on(async {
+            let requests = OpenRequests::default();
+            let mut open = requests.one_more();
+            open.end();
+            let send_part = async {
+                clock::sleep(timeout / 2).await;
+                let sent = clock::now();
+                open.note_activity();
+                sent
+            };
+            let mut idle = Box::pin(requests.none_for(timeout));
+            let sent = select! { biased;
+                sent = send_part => sent,
+                () = &mut idle => panic!("the timeout is longer"),
+            };
+            idle.await;
+            assert!(clock::now().since(sent) >= timeout);
+        });
+        checked.expect("the runtime starts");
+    }
 
     #[test]
     fn the_timeout_counts_from_the_end_of_the_last_request() {

@@ -234,14 +234,26 @@ fn an_idle_connection_is_closed_and_a_waiting_one_is_not() {
 fn a_connection_that_reads_no_answer_is_closed() {
     test(async {
         let world = World::real().await;
-        let address = serve_one(&world, Duration::from_millis(200)).await;
-        let mut stream = Stream::connect(address).await.expect("it listens");
-        let no_window = frame(4, 0, 0, &[0, 4, 0, 0, 0, 0]);
-        let get = frame(1, 5, 1, b"\x82\x86\x04\x08/healthz\x01\x09localhost");
-        let sent = [PREFACE, &no_window, &get].concat();
-        let written = stream.write_all(&mut BytesMut::from(&*sent)).await;
-        written.expect("it is connected");
-        assert!(has_goaway(&read_to_end(&mut stream).await));
+        // The list is large enough to count as an unread answer of its zone.
+        for lock in 0..30 {
+            let path = format!("/v1/locks/{lock:0>1000}");
+            assert_eq!(world.post(&path).await.status, 200);
+        }
+        for path in [&b"\x08/healthz"[..], b"\x09/v1/locks"] {
+            let address = serve_one(&world, Duration::from_millis(200)).await;
+            let mut stream = Stream::connect(address).await.expect("it listens");
+            let no_window = frame(4, 0, 0, &[0, 4, 0, 0, 0, 0]);
+            let get = frame(
+                1,
+                5,
+                1,
+                &[b"\x82\x86\x04", path, b"\x01\x09localhost"].concat(),
+            );
+            let sent = [PREFACE, &no_window, &get].concat();
+            let written = stream.write_all(&mut BytesMut::from(&*sent)).await;
+            written.expect("it is connected");
+            assert!(has_goaway(&read_to_end(&mut stream).await));
+        }
     });
 }
 
