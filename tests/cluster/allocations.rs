@@ -16,8 +16,8 @@ use tenure_tests::members::{Members, PATIENCE};
 /// The most allocations and reallocations of an unoptimized server for a cycle of its only client.
 /// With one client no two requests share a round, so batching does not change the count. An
 /// overloaded machine adds up to two, and each bound leaves room for that and some more.
-const NATIVE_MAX: u64 = 72;
-const HTTP_MAX: u64 = 122;
+const NATIVE_MAX: u64 = 50;
+const HTTP_MAX: u64 = 87;
 
 const CYCLES: usize = 500;
 
