@@ -12,7 +12,7 @@ use super::plan::{ClaimToDecide, Judged};
 use super::queue_key::QueueKey;
 use super::state::{Grant, GrantOptions, Lock, Outcome, Session, Ticket, TicketAction};
 use super::table::Ref;
-use super::work_queue::Push;
+use super::work_queue::{FailureReport, Push};
 use super::{Machine, Origin};
 use crate::ids::{Fence, TicketId, ZoneId};
 use alloc::boxed::Box;
@@ -84,9 +84,11 @@ impl Machine {
             }
             Operation::RemoveLimit { name } => self.remove_limit(zone, name, events),
             push @ Operation::Push { .. } => self.push((origin, zone), Push::of(push), events),
-            report @ (Operation::Complete { .. }
-            | Operation::FailAttempt { .. }
-            | Operation::ReportFailure { .. }) => self.report(zone, report, events),
+            Operation::Complete { key, fence } => self.report((zone, key, *fence), None, events),
+            Operation::FailAttempt { key, fence } | Operation::ReportFailure { key, fence, .. } => {
+                let failure = FailureReport::of(&command.operation);
+                self.report((zone, key, *fence), Some(failure), events)
+            }
             Operation::RetryItem { queue, item } => {
                 self.retry_item((origin, zone), (queue, *item), events)
             }

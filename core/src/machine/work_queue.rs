@@ -237,28 +237,23 @@ impl Machine {
         Ok((grant, item.ok_or(Refusal::NoSuchItem)?))
     }
 
-    /// Ends an attempt by the report of its worker, and releases the channel.
+    /// Ends an attempt by the report of its worker, and releases the channel. Without a `failure`, the
+    /// item is done.
     pub(super) fn report(
         &mut self,
-        zone: ZoneId,
-        report: &Operation,
+        (zone, key, fence): (ZoneId, &Key, Fence),
+        failure: Option<FailureReport<'_>>,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let (Operation::Complete { key, fence }
-        | Operation::FailAttempt { key, fence }
-        | Operation::ReportFailure { key, fence, .. }) = report
-        else {
-            panic!("the operation is a report");
-        };
-        let (grant, at) = self.plan_report((zone, key, *fence))?;
+        let (grant, at) = self.plan_report((zone, key, fence))?;
         let item = self.items.at(at).id;
-        let answer = if matches!(report, Operation::Complete { .. }) {
-            self.items.remove(at);
-            Answer::Completed { item }
-        } else {
-            self.note_failure(grant, FailureReport::of(report));
+        let answer = if let Some(failure) = failure {
+            self.note_failure(grant, failure);
             let retry_ms = self.put_back(grant, true).map(millis);
             Answer::AttemptFailed { item, retry_ms }
+        } else {
+            self.items.remove(at);
+            Answer::Completed { item }
         };
         self.tell_no_more(grant);
         self.note_grant(grant, What::Released, None);

@@ -38,7 +38,7 @@ pub(in crate::machine) struct FailureReport<'a> {
 
 impl<'a> FailureReport<'a> {
     /// What a worker's command says about its failure.
-    pub(super) fn of(report: &'a Operation) -> Self {
+    pub(in crate::machine) fn of(report: &'a Operation) -> Self {
         let &Operation::ReportFailure {
             exit_status,
             ref reason,
