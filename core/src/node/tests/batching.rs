@@ -2,6 +2,7 @@
 //! (rules 53 and 54).
 
 use super::*;
+use crate::node::input::Space;
 use alloc::format;
 
 const SYNC: Duration = Duration::from_micros(200);
@@ -82,6 +83,17 @@ fn that_follower_is_prompt_again_when_the_other_one_fails_or_slows_down() {
         assert!(late.count() <= 20, "{times:?}");
         assert!(times.iter().all(|took| *took <= MS * 2), "{times:?}");
     }
+}
+
+#[test]
+fn deferred_records_go_to_the_disk_in_the_round_in_which_it_is_reported_full() {
+    let mut world = cluster(NEAR);
+    cycles(&mut world, 100, 3);
+    let is_deferring = (0..10).any(|_| cycles(&mut world, 1, 3).1 == 1);
+    assert!(is_deferring);
+    let before = world.disks[&3].records.len();
+    world.step(3, Input::Space { space: Space::Full });
+    assert!(world.disks[&3].records.len() > before);
 }
 
 /// How long a request waits for its entry, if it comes when the leader has synced one of `before` commands.
