@@ -148,6 +148,9 @@ fn limits_and_queues() -> io::Result<()> {
             name => write("command", name, &bytes)?,
         }
     }
+    for (name, bytes) in vectors("commands_level_3.txt")? {
+        write("command", &name, &bytes)?;
+    }
     Ok(())
 }
 

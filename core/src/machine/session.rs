@@ -64,7 +64,7 @@ impl Machine {
             threads,
             ending: None,
             late_joins: 0,
-            heard: Some(self.stamp),
+            kept_alive: Some(self.stamp),
         });
         Ok(Answer::SessionOpened {
             session: id,
@@ -186,7 +186,7 @@ impl Machine {
         let ttl_ms = u64::from(self.sessions.at(at).ttl_ms);
         let until = clock.plus(Duration::from_millis(ttl_ms));
         self.sessions.change(at, |session| {
-            session.heard = Some(clock);
+            session.kept_alive = Some(clock);
             session.deadline = match &mut session.connections {
                 Some(connections) => connections.hear(command.command_id, until),
                 None => until,

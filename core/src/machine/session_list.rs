@@ -172,7 +172,7 @@ impl Machine {
             identifier: Bytes::copy_from_slice(&session.identifier),
             ttl_ms: session.ttl_ms.into(),
             remaining_ms: millis(self.grace.effective(session.deadline).since(now)),
-            last_heard_ms: session.heard.map(|heard| millis(now.since(heard))),
+            last_heard_ms: session.kept_alive.map(|at| millis(now.since(at))),
             locks: grants.filter_map(named).collect(),
             tickets: tickets.map(|ticket| ticket.id).collect(),
         })

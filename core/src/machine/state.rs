@@ -271,7 +271,7 @@ pub(super) struct Session {
     pub(super) late_joins: u64,
     /// When it was opened or last kept alive. This is no part of the agreed state, and unknown after a
     /// snapshot was read.
-    pub(super) heard: Option<ClusterTime>,
+    pub(super) kept_alive: Option<ClusterTime>,
 }
 
 /// How a session ended.

@@ -111,7 +111,8 @@ impl Grants {
             Operation::Release { fence, .. }
             | Operation::Transfer { fence, .. }
             | Operation::Complete { fence, .. }
-            | Operation::FailAttempt { fence, .. } => {
+            | Operation::FailAttempt { fence, .. }
+            | Operation::ReportFailure { fence, .. } => {
                 self.ends.entry(*fence).or_insert(slot);
             }
             Operation::Force(force) => {

@@ -289,7 +289,9 @@ impl Client {
             }
             (
                 Answer::Completed { .. } | Answer::AttemptFailed { .. },
-                Ask::Complete { proof } | Ask::FailAttempt { proof },
+                Ask::Complete { proof }
+                | Ask::FailAttempt { proof }
+                | Ask::ReportFailure { proof, .. },
             ) => {
                 let (fence, already) = (proof.fence, false);
                 self.note_call(&proof.key, op, Told::Released { fence, already }, scene);

@@ -127,7 +127,8 @@ impl Client {
     /// The request by which a worker ends its attempt at an item.
     pub(super) fn reporting(&mut self, proof: Proof, is_draining: bool) -> Ask {
         match self.rand.below(100) {
-            0..20 if !is_draining => Ask::FailAttempt { proof },
+            0..10 if !is_draining => Ask::FailAttempt { proof },
+            10..20 if !is_draining => Ask::fail_attempt(proof, Some(3), "no disk".into()),
             20..30 if !is_draining => Ask::release(proof),
             _ => Ask::Complete { proof },
         }
@@ -154,7 +155,10 @@ impl Client {
                 self.held.retain(|held| held.fence != proof.fence);
                 self.polls_at = 0;
             }
-            (Answer::AttemptFailed { item, retry_ms }, Ask::FailAttempt { proof }) => {
+            (
+                Answer::AttemptFailed { item, retry_ms },
+                Ask::FailAttempt { proof } | Ask::ReportFailure { proof, .. },
+            ) => {
                 self.held.retain(|held| held.fence != proof.fence);
                 if retry_ms.is_none() || self.rand.chance(200_000) {
                     self.retry_or_drop(&proof.key, *item, scene);

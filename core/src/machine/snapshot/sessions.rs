@@ -72,7 +72,7 @@ impl SnapshotRecord for Session {
             done_through,
             ending,
             late_joins: 0,
-            heard: None,
+            kept_alive: None,
             threads: state & THREADS != 0,
             owner: if is_owned { take_owner(from)? } else { 0 },
             connections: is_connected.then(|| take_connections(from)).transpose()?,

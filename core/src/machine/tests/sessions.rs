@@ -188,3 +188,19 @@ fn sessions_are_listed_with_their_contents() {
     );
     assert_eq!(world.machine.session_view(zone, session, now), None);
 }
+
+#[test]
+fn a_session_shows_the_time_since_its_last_keep_alive() {
+    let mut world = World::new();
+    let session = world.session(60_000, "ann");
+    let last_heard_ms = |world: &World| {
+        let (zone, now) = (ZoneId::new(0), world.machine.stamp());
+        let view = world.machine.session_view(zone, session, now).unwrap();
+        view.last_heard_ms
+    };
+    world.pass(7000);
+    assert_eq!(last_heard_ms(&world), Some(7000));
+    world.ask(Client::None, Operation::KeepAlive { session });
+    world.pass(2000);
+    assert_eq!(last_heard_ms(&world), Some(2000));
+}

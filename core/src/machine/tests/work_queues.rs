@@ -414,15 +414,23 @@ fn an_entry_of_the_second_level_makes_a_bounded_number_of_searches() {
     assert!(matches!(&events[1], Event::Answered { answer, .. } if *answer == outdated));
 }
 
+fn golden_line(name: &str, bytes: &[u8]) -> String {
+    let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+    format!("{name} {hex}\n")
+}
+
+/// Compares lines with a file of vectors, whose first line is a comment.
+fn assert_golden(file: &str, lines: &str) {
+    let (_, golden) = file.split_once('\n').unwrap();
+    assert!(lines == golden, "frozen bytes changed; now:\n{lines}");
+}
+
 /// The bytes of the log and of snapshots never change.
 #[test]
 fn limits_and_items_have_golden_bytes() {
     let mut world = World::at(Level::IN_TIME, Limits::default());
     let mut lines = String::new();
-    let mut line = |name: &str, bytes: &[u8]| {
-        let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-        lines += &format!("{name} {hex}\n");
-    };
+    let mut line = |name: &str, bytes: &[u8]| lines += &golden_line(name, bytes);
     let how = How {
         replace: true,
         delay_ms: 300,
@@ -484,8 +492,7 @@ fn limits_and_items_have_golden_bytes() {
     );
     world.restart();
     let golden = include_str!("../../../../tests/vectors/work_queues.txt");
-    let (_, golden) = golden.split_once('\n').unwrap();
-    assert!(lines == golden, "frozen bytes changed; now:\n{lines}");
+    assert_golden(golden, &lines);
 }
 
 #[test]

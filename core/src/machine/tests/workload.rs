@@ -122,11 +122,14 @@ fn tags(bits: u8) -> Tags {
 /// Makes a claim valid: drops options that its modes or its life do not allow.
 pub(super) fn sound(mut operation: Operation) -> Operation {
     if let Operation::Acquire(acquire) = &mut operation {
-        let mut modes = acquire.parts.iter().map(|part| part.mode);
-        let by_permits = modes.any(|mode| matches!(mode, Mode::Permits { .. }));
+        let has_permits = |part: &Part| matches!(part.mode, Mode::Permits { .. });
+        let by_permits = acquire.parts.iter().any(has_permits);
         acquire.any = acquire.any.filter(|_| !by_permits);
         let is_plain = !by_permits && acquire.any.is_none();
         acquire.reentrant &= acquire.life == Life::Session && is_plain;
+        if !acquire.may_have_value() {
+            acquire.parts = acquire.parts.without_value();
+        }
     }
     operation
 }
@@ -191,7 +194,7 @@ impl Workload {
             },
             21 => self.write(a, b, c),
             0..=6 => Operation::Acquire(Acquire {
-                parts: parts(a, c),
+                parts: parts(a, c).with_value((b % 7 == 3).then(|| Bytes::from(vec![c; 3]))),
                 reentrant: b >> 6 != 0,
                 life: match (c >> 1) % 4 {
                     0 if b % 4 == 3 => Life::Fixed { ms: ttl_ms },

@@ -76,7 +76,10 @@ impl History {
                 }
             }
             (Answer::Completed { item }, Operation::Complete { fence, .. })
-            | (Answer::AttemptFailed { item, .. }, Operation::FailAttempt { fence, .. }) => {
+            | (
+                Answer::AttemptFailed { item, .. },
+                Operation::FailAttempt { fence, .. } | Operation::ReportFailure { fence, .. },
+            ) => {
                 let place = (case.command.zone, *fence);
                 self.locks.on_released(place, (false, 0), true, errors);
                 self.lateness.on_ended(place);

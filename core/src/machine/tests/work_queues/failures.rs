@@ -42,3 +42,26 @@ fn the_second_level_keeps_no_failure() {
     world.ask(Client::None, fail(&grant));
     assert_eq!(failure_of(&world, id), None);
 }
+
+/// The bytes of the log never change.
+#[test]
+fn the_cause_of_a_failure_and_the_value_of_a_claim_have_golden_bytes() {
+    let report = Operation::ReportFailure {
+        key: channel("a"),
+        fence: Fence::new(6),
+        exit_status: Some(-9),
+        reason: "no disk".into(),
+    };
+    let parts = Parts::one(Key::from_path("leader").unwrap(), Exclusive);
+    let claim = Acquire::of(parts.with_value(Some("10.0.0.7".into())), LEASE);
+    let operations = [
+        ("fail_with_cause", report),
+        ("claim_with_value", Operation::Acquire(claim)),
+    ];
+    let mut world = World::new();
+    let lines = operations.map(|(name, operation)| {
+        golden_line(name, &world.encode(Validity::ALWAYS, key(1), operation))
+    });
+    let golden = include_str!("../../../../../tests/vectors/commands_level_3.txt");
+    assert_golden(golden, &lines.concat());
+}

@@ -7,8 +7,8 @@ use crate::ids::{ItemId, Slot};
 use crate::machine::answer::{Answer, Grant};
 use crate::node::output::Reply;
 use crate::query::{
-    ChannelOrder, Group, ItemQuery, ItemState, ItemView, LimitQuery, LimitView, Order, Paging,
-    QueueView, RowPage, Selector,
+    ChannelOrder, Group, ItemFailure, ItemQuery, ItemState, ItemView, LimitQuery, LimitView, Order,
+    Paging, QueueView, RowPage, Selector,
 };
 use crate::time::ClusterTime;
 use alloc::boxed::Box;
@@ -34,6 +34,8 @@ fn samples() -> Vec<(&'static str, Ask, Reply)> {
     let unbounded = LimitView { max: None, uncounted: None, is_replaced: false, holders: vec![], ..limit.clone() };
     let depth = QueueView { name: "q".into(), depth: 1, ready: 2, taken: 3, failed: 4, bytes: 5, workers: 6, oldest_ms: Some(7) };
     let take = Parts::next_item("q", selector.as_ref(), ChannelOrder::Random).unwrap();
+    let with_cause = ItemView { last_failure: Some(ItemFailure::new(b"bob", Some(-9), "no disk")), ..failed.clone() };
+    let campaign = Parts::one(Key::from_path("leader").unwrap(), Mode::Exclusive).with_value(Some(data.clone()));
     let taken = Answer::Granted(Grant { parts: Parts::one(channel.clone(), Mode::Exclusive), ..grant() });
     vec![
         ("set_limit", Ask::SetLimit { name: name.clone(), group: group.clone(), max: Some(0) }, said(Answer::LimitSet { is_new: true })),
@@ -43,13 +45,16 @@ fn samples() -> Vec<(&'static str, Ask, Reply)> {
         ("take", Ask::Acquire(Acquire::of(take, Life::Static)), Reply::Decided { answer: taken, token: Some(proof.token), item: Some(Box::new(view.clone())), slot, unheard: None }),
         ("done", Ask::Complete { proof: proof.clone() }, said(Answer::Completed { item })),
         ("fail", Ask::FailAttempt { proof: proof.clone() }, said(Answer::AttemptFailed { item, retry_ms: Some(0) })),
-        ("fail_last", Ask::FailAttempt { proof }, said(Answer::AttemptFailed { item, retry_ms: None })),
+        ("fail_last", Ask::FailAttempt { proof: proof.clone() }, said(Answer::AttemptFailed { item, retry_ms: None })),
         ("retry_item", Ask::RetryItem { queue: queue.clone(), item }, said(Answer::ItemRetried { item })),
         ("drop_item", Ask::DropItem { queue: queue.clone(), item }, said(Answer::ItemDropped { item })),
         ("limits", Ask::Read(Query::Limits(LimitQuery { name: Some(name), pairs: Some(pairs), paging: paging.clone() })), Reply::Limits { page: Ok(page(vec![limit, unbounded])), slot, stamp }),
         ("all_limits", Ask::Read(Query::Limits(LimitQuery::default())), Reply::Limits { page: Ok(page(vec![])), slot, stamp }),
-        ("items", Ask::Read(Query::Items(ItemQuery { queue, state: Some(ItemState::Failed), paging: paging.clone() })), Reply::Items { page: page(vec![view, failed]), slot, stamp }),
+        ("items", Ask::Read(Query::Items(ItemQuery { queue: queue.clone(), state: Some(ItemState::Failed), paging: paging.clone() })), Reply::Items { page: page(vec![view, failed]), slot, stamp }),
         ("queues", Ask::Read(Query::Queues(paging)), Reply::Queues { page: page(vec![depth]), slot, stamp }),
+        ("fail_with_cause", Ask::fail_attempt(proof, Some(-9), "no disk".into()), said(Answer::AttemptFailed { item, retry_ms: None })),
+        ("items_with_cause", Ask::Read(Query::Items(ItemQuery { queue, state: None, paging: Paging::default() })), Reply::Items { page: page(vec![with_cause]), slot, stamp }),
+        ("claim_with_value", Ask::Acquire(Acquire::of(campaign, Life::Static)), Reply::Decided { answer: Answer::Granted(grant()), token: Some(Token([5; 32])), item: None, slot, unheard: None }),
     ]
 }
 
