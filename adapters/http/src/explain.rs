@@ -14,27 +14,34 @@ use tenure_core::ids::Slot;
 use tenure_core::machine::answer::{Blocker, Refusal};
 use tenure_core::node::input::Ask;
 use tenure_core::query::{DryRun, LimitView};
+use tenure_core::values;
 use tenure_core::wire::codes;
 
-const FLAG: &str = "explain=true";
+/// The value of a parameter of the address, if that is `explain` with a boolean.
+fn flag_of(pair: &str) -> Option<bool> {
+    values::flag(pair.strip_prefix("explain=")?)
+}
 
-/// Removes `explain=true` from the address of a request that changes something. Returns whether it
-/// was there.
+/// Removes `explain` from the address of a request that changes something. Returns whether it was true.
 pub(crate) fn take_flag(head: &mut Parts) -> bool {
     let Some(query) = head.uri.query().filter(|_| head.method != Method::GET) else {
         return false;
     };
-    let others: Vec<&str> = query.split('&').filter(|pair| *pair != FLAG).collect();
-    if others.len() == query.split('&').count() {
+    // If they contradict each other, nothing is changed.
+    let Some(explains) = query.split('&').filter_map(flag_of).max() else {
         return false;
-    }
+    };
+    let others: Vec<&str> = query
+        .split('&')
+        .filter(|pair| flag_of(pair).is_none())
+        .collect();
     let address = format!("{}?{}", head.uri.path(), others.join("&"));
     let Ok(address) = PathAndQuery::try_from(address) else {
         return false;
     };
     let mut parts = head.uri.clone().into_parts();
     parts.path_and_query = Some(address);
-    Uri::from_parts(parts).map(|uri| head.uri = uri).is_ok()
+    Uri::from_parts(parts).map(|uri| head.uri = uri).is_ok() && explains
 }
 
 /// What to ask the node instead. Queries are not changed.

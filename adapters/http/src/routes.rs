@@ -15,7 +15,7 @@ use crate::handlers::limits::{self, LimitsBody, OneLimitBody, RemovedLimitBody};
 use crate::handlers::locks;
 use crate::handlers::members::{self, InvitedBody, JoinedBody, NewBody};
 use crate::handlers::queues::{
-    self, ChangedItemBody, FailedAttemptBody, ItemsBody, PushedBody, QueuesBody,
+    self, ChangedItemBody, ChangedItemsBody, FailedAttemptBody, ItemsBody, PushedBody, QueuesBody,
 };
 use crate::handlers::sessions::{
     self, BelongingsBody, ClosedBody, KeptBody, OpenedBody, SessionsBody,
@@ -188,6 +188,12 @@ operations! {
     DELETE "/v1/queues/{queue}/items/{item}" dropItem, queues::remove => Json(json_of::<ChangedItemBody>),
         "Drop an item", "Removes an item that no worker has.",
         headers: KEYED, refuses: ITEM;
+    POST "/v1/queues/{queue}:retry" retryItems, queues::retry_matching => Json(json_of::<ChangedItemsBody>),
+        "Retry failed items", "Retries the failed items that match `selector`, up to `limit`. After an error, some may have been retried.",
+        shows: &["selector"];
+    POST "/v1/queues/{queue}:drop" dropItems, queues::remove_matching => Json(json_of::<ChangedItemsBody>),
+        "Drop items", "Removes the items that match `selector` and `state`, up to `limit`, except those that workers have. After an error, some may have been removed.",
+        shows: &["selector", "state"], refuses: &[codes::MISSING];
 
     // Waiting claims, events and sessions.
     GET "/v1/tickets" listTickets, tickets::list => Json(json_of::<TicketsBody>),

@@ -1,7 +1,7 @@
 //! Work queues: push and take items, end attempts, and list, retry and drop items.
 
 use crate::answers::ItemBody;
-use crate::context::{Context, respond, unexpected};
+use crate::context::{Context, decided, refused, respond, unexpected};
 use crate::cursor::Cursors;
 use crate::document::{documents, labelled, ok};
 use crate::handlers::locks;
@@ -10,13 +10,17 @@ use crate::problem::{Answered, Problem, refuse_if};
 use std::num::NonZeroU32;
 use tenure_core::ids::ItemId;
 use tenure_core::limits::ATTEMPTS_DEFAULT;
-use tenure_core::machine::answer::Answer;
+use tenure_core::machine::answer::{Answer, Refusal};
+use tenure_core::machine::command::Client;
 use tenure_core::machine::key::Key;
 use tenure_core::machine::parts::Parts;
 use tenure_core::node::input::{Ask, Query};
 use tenure_core::node::output::Reply;
-use tenure_core::query::{ItemQuery, ItemView, QueueView, RowPage};
+use tenure_core::query::{ItemQuery, ItemState, ItemView, QueueView, RowPage};
 use tenure_core::values::Span;
+
+/// How many changes of one request wait for the log at the same time. They can share an entry.
+const CHANGES_AT_ONCE: usize = 64;
 
 requests! {
     PushParams { channel, data, data_hex, replace, delay, item_priority, attempts, retry }
@@ -30,6 +34,8 @@ requests! {
     FailParams { token, signature, session, seq, done_through, exit_status, failure_reason }
     QueuesParams { row_selector, row_sort, limit, cursor, stale }
     ItemsParams { item_state, row_selector, row_sort, limit, cursor, stale }
+    RetryItemsParams { row_selector, limit, cursor }
+    DropItemsParams { item_state, row_selector, limit, cursor }
 }
 
 documents! {
@@ -47,6 +53,14 @@ documents! {
     struct ChangedItemBody<'a> of(key: &'a Key, item: ItemId) {
         item: String = item.to_string(),
         queue: &'a str = key.queue(),
+    }
+
+    /// The items that a request changed or removed.
+    struct ChangedItemsBody<'a> of(key: &'a Key, items: &[ItemId], cursor: Option<String>) {
+        items: Vec<String> = items.iter().map(ItemId::to_string).collect(),
+        queue: &'a str = key.queue(),
+        /// If more items match, repeat the request with this cursor.
+        cursor?: Option<String>,
     }
 
     /// An item after a failed attempt.
@@ -203,6 +217,71 @@ pub(crate) async fn remove(context: Context, _: Box<()>) -> Answered {
     let remove = Ask::DropItem { queue, item };
     let decided = context.decide(context.keyed()?, remove).await?;
     respond!(decided, Answer::ItemDropped { item } => ChangedItemBody::of(&key, item))
+}
+
+/// Retries a page of the failed items that match a selector.
+pub(crate) async fn retry_matching(context: Context, fields: Box<RetryItemsParams>) -> Answered {
+    let page = (fields.cursor.as_deref(), fields.limit);
+    let query = ItemQuery {
+        queue: queue_in(&context)?,
+        state: Some(ItemState::Failed),
+        paging: context
+            .cursors()
+            .paging((fields.row_selector, None), page)?,
+    };
+    change_page(&context, query, |queue, item| Ask::RetryItem {
+        queue,
+        item,
+    })
+    .await
+}
+
+/// Removes a page of the items that match a state or a selector.
+pub(crate) async fn remove_matching(context: Context, fields: Box<DropItemsParams>) -> Answered {
+    if fields.item_state.is_none() && fields.row_selector.is_none() {
+        let detail = "say which items to drop: give a `selector`, a `state`, or both";
+        return Err(Problem::missing("selector", detail));
+    }
+    let page = (fields.cursor.as_deref(), fields.limit);
+    let query = ItemQuery {
+        queue: queue_in(&context)?,
+        state: fields.item_state,
+        paging: context
+            .cursors()
+            .paging((fields.row_selector, None), page)?,
+    };
+    change_page(&context, query, |queue, item| Ask::DropItem { queue, item }).await
+}
+
+/// Reads a page of items, and requests a change for each. Skips those that a worker has, or that are
+/// gone by then.
+async fn change_page(
+    context: &Context,
+    query: ItemQuery,
+    change: fn(Key, ItemId) -> Ask,
+) -> Answered {
+    let queue = query.queue.clone();
+    let (page, mut slot) = match context.read(Query::Items(query).ask(false)).await? {
+        Reply::Items { page, slot, .. } => (page, slot),
+        reply => return Err(unexpected(reply)),
+    };
+    let listed: Vec<ItemId> = page.rows.iter().map(|item| item.id).collect();
+    let cursor = context.cursors().after(&page, ItemView::cursor);
+    drop(page);
+    let mut changed = Vec::new();
+    for batch in listed.chunks(CHANGES_AT_ONCE) {
+        let send = |item: &ItemId| context.call(Client::None, change(queue.clone(), *item));
+        for mut call in batch.iter().map(send).collect::<Result<Vec<_>, _>>()? {
+            let (answer, _, at) = decided(&mut call).await?;
+            slot = slot.max(at);
+            match answer {
+                Answer::ItemRetried { item } | Answer::ItemDropped { item } => changed.push(item),
+                Answer::Refused(Refusal::ItemTaken | Refusal::NoSuchItem) => {}
+                answer => return Err(refused(answer, at)),
+            }
+        }
+    }
+    Ok(ok(slot, &ChangedItemsBody::of(&queue, &changed, cursor)))
 }
 
 /// The queue in the address, as the key of its channel without pairs.

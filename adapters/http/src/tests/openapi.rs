@@ -66,7 +66,8 @@ pub(super) fn is_documented(method: &Method, uri: &Uri, got: &Got) {
         );
         return;
     };
-    if uri.query().unwrap_or_default().contains("explain=true") && got.status.is_success() {
+    let query = uri.query().unwrap_or_default().to_ascii_lowercase();
+    if query.contains("explain=true") && got.status.is_success() {
         return;
     }
     let status = got.status.as_u16();

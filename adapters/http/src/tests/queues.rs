@@ -182,6 +182,40 @@ fn a_failed_item_is_listed_retried_and_dropped() {
 }
 
 #[test]
+fn items_are_retried_and_dropped_by_selector_page_by_page() {
+    test(async {
+        let world = World::real().await;
+        let mut failed = Vec::new();
+        for channel in ["to=ann,n=1", "to=bob,n=2", "to=ann,n=3"] {
+            let pushed = world.push(&format!("channel={channel}&attempts=1")).await;
+            failed.push(pushed.str("item"));
+            world
+                .by_grant(M::POST, &world.take("").await, ":fail")
+                .await;
+        }
+        let retry = "/v1/queues/q:retry?selector=to=ann&limit=1";
+        let forecast = world.post(&format!("{retry}&explain=True")).await;
+        assert!(forecast.json()["would"].is_string(), "{}", forecast.text);
+        let first = world.post(retry).await;
+        assert_eq!(first.json()["items"], json!([failed[0]]));
+        let next = format!("{retry}&cursor={}", first.str("cursor"));
+        let last = json!({"items": [failed[2]], "queue": "q"});
+        assert_eq!(world.post(&next).await.json(), last);
+        let states = json!(["waiting", "failed", "waiting"]);
+        assert_eq!(world.items("", "state").await, states);
+
+        let unqualified = world.post("/v1/queues/q:drop").await;
+        unqualified.is_problem(400, "missing", Some("selector"));
+        assert_eq!(world.take("").await.json()["item"]["item"], failed[0]);
+        let dropped = world.post("/v1/queues/q:drop?selector=to=ann").await;
+        assert_eq!(dropped.json(), last);
+        let dropped = world.post("/v1/queues/q:drop?state=failed").await;
+        assert_eq!(dropped.json()["items"], json!([failed[1]]));
+        assert_eq!(world.items("", "state").await, json!(["taken"]));
+    });
+}
+
+#[test]
 fn the_settings_of_a_push_take_effect() {
     test(async {
         let world = World::real().await;

@@ -62,6 +62,8 @@ const CALLS: &[(Cost, &str)] = &[
     (Point, "POST /v1/queues/later/items?delay=1h"),
     (Point, "POST /v1/queues/later/items/<item>:retry"),
     (Point, "DELETE /v1/queues/later/items/<item>"),
+    (Sliced, "POST /v1/queues/jobs:retry"),
+    (Sliced, "POST /v1/queues/jobs:drop?state=failed"),
     (Sliced, "GET /v1/queues?limit=1000"),
     (Sliced, "GET /v1/queues/jobs/items?state=failed"),
     (Sliced, "GET /v1/tickets?limit=1000"),
