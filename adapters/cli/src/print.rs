@@ -296,7 +296,8 @@ pub(crate) fn time(millis: u64) -> String {
         0 => format!("{millis} ms"),
         1..120 => format!("{seconds} s"),
         120..7200 => format!("{} min", seconds / 60),
-        _ => format!("{} h", seconds / 3600),
+        7200..345_600 => format!("{} h", seconds / 3600),
+        _ => format!("{} d", seconds / 86_400),
     }
 }
 
@@ -306,7 +307,8 @@ pub(crate) fn at_most(millis: u64) -> String {
         0..1_000 => 1,
         1_000..120_000 => 1_000,
         120_000..7_200_000 => 60_000,
-        _ => 3_600_000,
+        7_200_000..345_600_000 => 3_600_000,
+        _ => 86_400_000,
     };
     time(millis.next_multiple_of(unit))
 }
@@ -361,6 +363,11 @@ mod tests {
             .map(at_most)
             .into();
         assert_eq!(bounds, ["7 ms", "2 s", "2 min", "3 min", "5 min", "3 h"]);
+        let almost_a_year = 365 * 86_400_000 - 1;
+        assert_eq!(
+            [time, at_most].map(|it| it(almost_a_year)),
+            ["364 d", "365 d"]
+        );
         let places: Vec<String> = [1, 2, 3, 4, 11, 12, 13, 21, 112].map(ordinal).into();
         let wanted = [
             "1st", "2nd", "3rd", "4th", "11th", "12th", "13th", "21st", "112th",

@@ -159,6 +159,11 @@ fn hint(error: &Error, typed: &[OsString]) -> Option<&'static str> {
             };
             missing.contains("<CMD>").then_some(hint)
         }
+        (ErrorKind::UnknownArgument, _) => {
+            let unknown = error.get(ContextKind::InvalidArg)?.to_string();
+            let is_pair = unknown.contains('=') && !unknown.starts_with('-');
+            is_pair.then_some("separate pairs by commas, without spaces: repo=web,user=ann")
+        }
         _ => None,
     }
 }

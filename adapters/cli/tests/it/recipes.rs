@@ -10,7 +10,7 @@ use std::io::{self, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
-use tenure_tests::members::PATIENCE;
+use tenure_tests::members::{PATIENCE, wait_until};
 
 #[test]
 fn the_page_has_only_the_recipes_that_are_tested() {
@@ -21,14 +21,31 @@ fn the_page_has_only_the_recipes_that_are_tested() {
 fn a_short_cron_job_runs_once_a_turn_although_clocks_differ() {
     let [recipe] = blocks("A cron job on one machine only");
     let recipe = &with(recipe, "0 3 * * * /usr/local/bin/", "");
-    let site = Site::new("report.sh", SHORT);
-    assert_eq!(site.start("punctual", recipe).ends(0), "");
+    let mut site = Site::new("report.sh", SHORT);
+    // The turn of yesterday ends by itself.
+    site.start("old", &with(recipe, "10m", "500ms")).ends(0);
+    let is_free = || site.show("cron/report")["holders"][0].is_null();
+    wait_until("the turn ends", is_free);
+    let punctual = ["a", "b", "c"].map(|who| {
+        site.start(
+            who,
+            &format!(
+                "{recipe}
+echo $?"
+            ),
+        )
+    });
+    let mut codes = punctual.map(|shell| shell.ends(0).trim().to_owned());
+    codes.sort();
+    assert_eq!(codes, ["0", "73", "73"]);
     assert_eq!(site.start("late", recipe).ends(73), "");
     site.free("cron/report");
     site.run("tenure zone default state=draining");
     let closed = site.start("closed", recipe).ends(73);
     assert!(closed.contains("zone-closed"), "{closed}");
-    assert_eq!(site.started(), ["punctual"]);
+    site.members.kill(1);
+    assert_ne!(site.start("alone", recipe).ends(75), "");
+    assert_eq!(site.started().len(), 2, "{:?}", site.started());
 }
 
 #[test]

@@ -30,6 +30,7 @@ fn a_wrong_command_is_answered_with_the_right_one() {
         (&["status"], "`tenure doctor`"),
         (&["version"], "`tenure --version`"),
         (&["lock", "deploy", "./deploy.sh"], "put `--` before"),
+        (&["push", "q", "a=1", "b=2"], "separate pairs by commas"),
         (&["serve"], "add --dev"),
         (&["serve", "--servers", "3"], "Usage: tenure serve --dev"),
         (&["acquire", "a", "--wait", "100h"], "the maximum is 24h"),
