@@ -292,7 +292,6 @@ impl Driver {
                     None => break,
                 },
                 () = is_replaced(&mut self.api_key_file) => self.reconnect(),
-                () = self.endpoints.replaced() => self.reconnect(),
                 measured = self.measuring.next(&mut self.client, way) => self.take(measured),
                 _ = self.handles.recv(), if is_unused => inbox.close(),
             }
@@ -415,7 +414,7 @@ impl Driver {
         self.take(Input::Down { link });
     }
 
-    /// Connects anew, because the client has another API key or address.
+    /// Connects anew, because the client has another API key.
     fn reconnect(&mut self) {
         if let ConnectionState::Connecting(link, _) | ConnectionState::Up(link, _) = self.world.wire
         {
@@ -429,9 +428,8 @@ impl Driver {
         };
         match result {
             Ok(stream) => {
-                self.endpoints.connected(&self.dialer);
                 self.world.input.clear();
-                self.world.output.clear();
+                self.world.output = self.endpoints.probe().into();
                 self.world.wire = ConnectionState::Up(link, Box::new(stream));
                 self.take(Input::Connected { link });
             }
@@ -451,8 +449,12 @@ impl Driver {
         };
         match result {
             Ok(Exchange::Read(_)) => {
+                if let Some(server) = self.endpoints.on_bytes_received(&self.world.input) {
+                    let connecting = self.endpoints.dial(&self.dialer, server);
+                    self.world.wire = ConnectionState::Connecting(link, connecting);
+                    return;
+                }
                 self.refusals.end();
-                self.endpoints.heard(&self.world.input);
                 let bytes = self.world.input.split().freeze();
                 self.take(Input::Received { link, bytes });
             }

@@ -19,6 +19,7 @@ mod convert;
 mod items;
 mod nearest;
 mod operators;
+mod ports;
 mod resume;
 mod server;
 mod settled;

@@ -1,29 +1,26 @@
 //! The addresses of the servers. Users may write either port, a URL or a bare host.
 
 use super::Options;
-use bytes::BytesMut;
-use std::future::{Future, pending};
+use std::future::Future;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
 use tenure_core::client::CONNECT_PATIENCE;
-use tenure_core::time::HostTime;
 use tenure_core::values::{Address, AddressError, bare};
-use tenure_rt::clock;
 use tenure_rt::net::{Dialer, Stream};
 
 /// The default port for native clients.
 const NATIVE_PORT: u16 = 7601;
-/// How long a server may take to send its hello, beyond the time that the network needs, before the
-/// client checks whether the port is that of HTTP.
-const HELLO_PATIENCE: Duration = Duration::from_millis(300);
 /// The first bytes of an answer over HTTP.
 const HTTP: &[u8] = b"HTTP/";
 
 type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 impl Options {
+    /// The first bytes for a port of unknown kind. A port for HTTP is silent until it gets a request,
+    /// and answers this one. A native port skips it: `GE` is an unassigned register of 16 bytes.
+    pub const PORT_PROBE: &[u8; 18] = b"GET / HTTP/1.0\r\n\r\n";
+
     /// Reads `HOST:PORT`, a URL, or a bare host, which stands for the default native port.
     ///
     /// # Errors
@@ -64,10 +61,8 @@ pub(crate) struct Endpoints {
     addresses: Arc<[String]>,
     /// For each address, whether it is final: a server has greeted there, or it was replaced.
     is_final: Vec<bool>,
-    /// The address that was dialed last, and when.
-    dialed: (usize, HostTime),
-    /// The check whether an address speaks HTTP.
-    check: Option<(usize, Boxed<bool>)>,
+    /// The index of the address that was dialed last.
+    dialed: usize,
 }
 
 impl Endpoints {
@@ -77,8 +72,7 @@ impl Endpoints {
         Self {
             is_final: vec![false; given.len()],
             addresses: given.into_iter().map(parsed).collect(),
-            dialed: (0, clock::now()),
-            check: None,
+            dialed: 0,
         }
     }
 
@@ -89,65 +83,29 @@ impl Endpoints {
     pub(crate) fn dial(&mut self, dialer: &Dialer, server: usize) -> Boxed<io::Result<Stream>> {
         let endpoint = self.addresses.get(server).cloned().unwrap_or_default();
         tracing::debug!(%endpoint, "connecting");
-        self.dialed = (server, clock::now());
+        self.dialed = server;
         let dialer = dialer.clone();
         Box::pin(async move { dialer.dial(&endpoint, CONNECT_PATIENCE).await })
     }
 
-    /// The last dial has succeeded. A native port now sends its hello, and one for HTTP is silent.
-    pub(crate) fn connected(&mut self, dialer: &Dialer) {
-        let (server, began) = self.dialed;
-        if self.is_final.get(server) != Some(&false) {
-            return;
-        }
-        let (dialer, endpoint) = (dialer.clone(), self.addresses[server].clone());
-        let pause = HELLO_PATIENCE + clock::now().since(began);
-        let check = async move {
-            clock::sleep(pause).await;
-            speaks_http(&dialer, &endpoint).await.unwrap_or(false)
-        };
-        self.check = Some((server, Box::pin(check)));
-    }
-
-    /// These bytes have arrived on the connection.
-    pub(crate) fn heard(&mut self, bytes: &[u8]) {
-        if let Some((server, _)) = self.check.take() {
-            match bytes.starts_with(HTTP) {
-                true => self.replace(server),
-                false => self.is_final[server] = true,
-            }
+    /// The first bytes to send after the last dial has succeeded.
+    pub(crate) fn probe(&self) -> &'static [u8] {
+        match self.is_final.get(self.dialed) {
+            Some(false) => Options::PORT_PROBE,
+            Some(true) | None => &[],
         }
     }
 
-    /// Waits until the address of the connection was replaced. Dropping the future loses nothing.
-    pub(crate) async fn replaced(&mut self) {
-        if let Some((server, is_http)) = &mut self.check {
-            let (server, is_http) = (*server, is_http.await);
-            self.check = None;
-            if is_http {
-                self.replace(server);
-                if server == self.dialed.0 {
-                    return;
-                }
-            }
+    /// Handles bytes that arrived on the connection. If they show that the port is that of HTTP,
+    /// returns the index of its address, which was replaced and must be dialed again.
+    pub(crate) fn on_bytes_received(&mut self, bytes: &[u8]) -> Option<usize> {
+        let server = self.dialed;
+        let was_final = std::mem::replace(self.is_final.get_mut(server)?, true);
+        if was_final || !bytes.starts_with(HTTP) {
+            return None;
         }
-        pending().await
+        let http = Address::parse(&self.addresses[server]).ok()?;
+        Arc::make_mut(&mut self.addresses)[server] = Options::native_beside(&http)?.into();
+        Some(server)
     }
-
-    fn replace(&mut self, server: usize) {
-        self.is_final[server] = true;
-        let http = Address::parse(&self.addresses[server]).ok();
-        if let Some(native) = http.as_ref().and_then(Options::native_beside) {
-            Arc::make_mut(&mut self.addresses)[server] = native.into();
-        }
-    }
-}
-
-async fn speaks_http(dialer: &Dialer, endpoint: &str) -> io::Result<bool> {
-    let mut stream = dialer.dial(endpoint, CONNECT_PATIENCE).await?;
-    let mut request = BytesMut::from("GET /healthz HTTP/1.0\r\n\r\n");
-    stream.write_all(&mut request).await?;
-    let mut answer = BytesMut::new();
-    while answer.len() < HTTP.len() && stream.read(&mut answer).await? > 0 {}
-    Ok(answer.starts_with(HTTP))
 }
