@@ -40,6 +40,7 @@ use tenure_rt::net::Dialer;
 use tenure_rt::signal::Signals;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{JoinHandle, block_on, clock, select, spawn};
+use tenure_server::progress::timed;
 use usage::ResourceUsage;
 
 /// How the clients of a run reach the servers.
@@ -75,7 +76,7 @@ const OVERTIME_SECONDS: f64 = 0.001;
 const WARM_UP_SECONDS: f64 = 1.0;
 
 /// What a run and its clients share.
-struct Progress {
+struct RunState {
     phase: AtomicU8,
     has_counted: AtomicBool,
 }
@@ -101,7 +102,7 @@ pub(crate) struct Bench {
     /// Duration of the measurement, or of each turn of a comparison. It lasts until at least one cycle is complete.
     #[arg(long, value_name = "SECONDS", default_value_t = 5.0, value_parser = seconds)]
     pub(crate) seconds: f64,
-    /// Duration of the warm-up before it. By default 1 s, and for new servers of Tenure up to 30 s more, until the
+    /// Duration of the warm-up before the measurement. By default 1 s, and for new servers of Tenure up to 30 s more, until the
     /// segments of their logs have reached the full size.
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     pub(crate) warm_up: Option<f64>,
@@ -131,18 +132,18 @@ pub(crate) struct Bench {
     #[arg(long, value_name = "N", default_value_t = 0, conflicts_with_all = ["endpoints", "failover", "catch_up"],
           value_parser = RangedU64ValueParser::<usize>::new().range(..=1_000_000))]
     pub(crate) waiters: usize,
-    /// As --waiters, with clients that receive the events of the lock as server-sent events.
+    /// Like --waiters, but with clients that receive the events of the lock as server-sent events.
     #[arg(long, value_name = "N", default_value_t = 0, conflicts_with_all = ["endpoints", "failover", "catch_up"],
           value_parser = RangedU64ValueParser::<usize>::new().range(..=1_000_000))]
     pub(crate) listeners: usize,
-    /// Compare with as many servers of another build: the path of its tenure program.
+    /// Compare with the same number of servers of another build: the path of its tenure program.
     #[arg(long, value_name = "PROGRAM")]
     pub(crate) against: Option<PathBuf>,
     /// Compare the native protocol with HTTP, at the same servers.
     #[arg(long, conflicts_with = "http")]
     pub(crate) against_http: bool,
-    /// Compare with as many servers of etcd: the path of the etcd program. Both get HTTP; with --native or
-    /// --against-http, etcd gets gRPC.
+    /// Compare with the same number of etcd servers: the path of the etcd program. Both are measured over HTTP; with
+    /// --native or --against-http, etcd is measured over gRPC.
     #[arg(long, value_name = "PROGRAM")]
     pub(crate) etcd: Option<PathBuf>,
     /// Compare with one server of Redis that syncs each write: the path of the redis-server program.
@@ -216,7 +217,7 @@ async fn measure(bench: &Bench) -> Result<RunReport, Exit> {
     let speaks = Speaks::of(bench);
     let (servers, counted, cold_start) = if bench.endpoints.is_empty() {
         let own = LocalCluster::start(bench).await?;
-        let counted = count(bench, speaks, &own).await?;
+        let counted = count(bench, speaks, &own, "").await?;
         (own.count(), counted, Some(own.cold_start))
     } else {
         let target = Target {
@@ -225,7 +226,7 @@ async fn measure(bench: &Bench) -> Result<RunReport, Exit> {
             dialer: access::dialer().clone(),
             api_key: ApiKey(access::api_key().unwrap_or_default()),
         };
-        let counted = count_at(bench, target, None).await?;
+        let counted = count_at(bench, target, None, "").await?;
         (bench.endpoints.len(), counted, None)
     };
     Ok(RunReport {
@@ -246,8 +247,18 @@ struct Measurement {
 }
 
 /// Runs the clients against servers of this bench.
-async fn count(bench: &Bench, speaks: Speaks, own: &dyn Servers) -> Result<Measurement, Exit> {
-    count_at(bench, own.target(speaks), Some(own)).await
+async fn count(
+    bench: &Bench,
+    speaks: Speaks,
+    own: &dyn Servers,
+    turn: &str,
+) -> Result<Measurement, Exit> {
+    count_at(bench, own.target(speaks), Some(own), turn).await
+}
+
+/// The name of a side's turn in a comparison, for the progress line. `round` counts from 1.
+fn turn(bench: &Bench, round: u16, side: &str) -> String {
+    format!(" (round {round} of {}, {side})", bench.rounds)
 }
 
 /// Runs the clients. What the servers use is measured only if they are those of this bench.
@@ -255,10 +266,11 @@ async fn count_at(
     bench: &Bench,
     target: Target,
     own: Option<&dyn Servers>,
+    turn: &str,
 ) -> Result<Measurement, Exit> {
     let usage = || own.map_or(Ok(ResourceUsage::default()), Servers::usage);
     let target = Arc::new(target);
-    let progress = Arc::new(Progress {
+    let state = Arc::new(RunState {
         phase: AtomicU8::new(WARM),
         has_counted: AtomicBool::new(false),
     });
@@ -269,7 +281,7 @@ async fn count_at(
             true => "bench/one".to_owned(),
             false => format!("bench/{number}"),
         };
-        let ran = client(Arc::clone(&target), Arc::clone(&progress), number, key);
+        let ran = client(Arc::clone(&target), Arc::clone(&state), number, key);
         let tell = tell.clone();
         // One error is enough.
         let report = move |error: &io::Error| drop(tell.try_send(no_service(error)));
@@ -280,19 +292,24 @@ async fn count_at(
         let error = clock::timeout(Duration::from_secs_f64(seconds), errors.recv()).await;
         error.flatten().map_or(Ok(()), Err)
     };
-    run_for(bench.warm_up.unwrap_or(WARM_UP_SECONDS)).await?;
-    while bench.warm_up.is_none() && !own.map_or(Ok(true), Servers::is_warm)? {
-        run_for(WARM_UP_SECONDS).await?;
-    }
+    let warm_up = async {
+        run_for(bench.warm_up.unwrap_or(WARM_UP_SECONDS)).await?;
+        while bench.warm_up.is_none() && !own.map_or(Ok(true), Servers::is_warm)? {
+            run_for(WARM_UP_SECONDS).await?;
+        }
+        Ok::<(), Exit>(())
+    };
+    timed(&format!("Warming up{turn}"), warm_up).await?;
     let before = usage()?;
     let begin = clock::now();
-    progress.phase.store(COUNT, Ordering::Relaxed);
-    run_for(bench.seconds).await?;
+    state.phase.store(COUNT, Ordering::Relaxed);
+    let what = format!("Measuring for {} s{turn}", bench.seconds);
+    timed(&what, run_for(bench.seconds)).await?;
     // Without a cycle there is no figure, and the ratio of two runs is no number.
-    while !progress.has_counted.load(Ordering::Relaxed) {
+    while !state.has_counted.load(Ordering::Relaxed) {
         run_for(OVERTIME_SECONDS).await?;
     }
-    progress.phase.store(STOP, Ordering::Relaxed);
+    state.phase.store(STOP, Ordering::Relaxed);
     let took = clock::now().since(begin);
     let usage = usage()?.since(&before);
 
@@ -367,11 +384,11 @@ impl BenchClient {
 /// phase.
 async fn client(
     target: Arc<Target>,
-    progress: Arc<Progress>,
+    state: Arc<RunState>,
     number: u32,
     key: String,
 ) -> io::Result<Samples> {
-    let phase = || progress.phase.load(Ordering::Relaxed);
+    let phase = || state.phase.load(Ordering::Relaxed);
     let mut samples = Samples::default();
     let mut client = BenchClient::connect(&target, &key, number).await?;
     while phase() != STOP {
@@ -379,7 +396,7 @@ async fn client(
         let held = client.cycle().await?;
         if before == COUNT && phase() == COUNT {
             samples.note(held.since(begin), clock::now().since(begin));
-            progress.has_counted.store(true, Ordering::Relaxed);
+            state.has_counted.store(true, Ordering::Relaxed);
         }
     }
     Ok(samples)

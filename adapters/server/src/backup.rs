@@ -4,6 +4,7 @@
 //! the data of one server, and its restore. So fences are raised in one place.
 
 use crate::key;
+use crate::progress::Progress;
 use rustix::fs::{Mode, OFlags};
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek as _, Write as _};
@@ -39,7 +40,7 @@ enum BackupProblem {
     NoFile,
     #[error(transparent)]
     Header(#[from] HeaderError),
-    #[error("the backup is damaged or cut off: {0}")]
+    #[error("the backup is damaged or truncated: {0}")]
     Damaged(#[from] SnapshotDamage),
     #[error(transparent)]
     Content(#[from] RestoreError),
@@ -185,9 +186,11 @@ fn read(mut file: &File) -> Result<(BackupHeader, Machine), BackupProblem> {
     let mut reader = SnapshotReader::new(header.cluster, header.id, snapshot_bytes);
     let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
     let mut restore = Restore::new(header.id, Limits::default(), seed);
+    let mut progress = Progress::of_bytes("Checking the backup", Some(snapshot_bytes));
     while !reader.is_done() {
         bytes.resize(reader.wants()?, 0);
         file.read_exact(&mut bytes)?;
+        progress.add(bytes.len());
         if let Some(chunk) = reader.take(&bytes)? {
             restore.chunk(chunk)?;
         }

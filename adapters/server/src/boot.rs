@@ -1,5 +1,6 @@
 //! Restores the state from the data directory: the newest snapshot, and the log after it.
 
+use crate::progress::Progress;
 use crate::server::StartError;
 use crate::{first, members_file, modes};
 use std::path::Path;
@@ -92,7 +93,11 @@ fn restore(opening: &mut Opening, seed: Seed, form: Form) -> Result<Option<Resto
         return Ok(None);
     };
     let mut restore = Restore::new(id, Limits::default(), seed).in_form(form);
-    let take = |chunk: &[u8]| restore.chunk(chunk).map_err(|error| error.to_string());
+    let mut progress = Progress::of_bytes("Loading the snapshot", None);
+    let take = |chunk: &[u8]| {
+        progress.add(chunk.len());
+        restore.chunk(chunk).map_err(|error| error.to_string())
+    };
     let chunks = opening.read_snapshot(take)?;
     let machine = restore.finish();
     let machine = machine.map_err(|error| opening.refuse(error.to_string()))?;

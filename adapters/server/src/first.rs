@@ -9,6 +9,7 @@ use crate::bootstrap_file;
 use crate::join;
 use crate::key::{self, TokenKeyError};
 use crate::members_file;
+use crate::progress;
 use crate::server::StartError;
 use crate::settings::{ClusterSource, Settings, TokenKey};
 use std::io;
@@ -79,10 +80,10 @@ pub(crate) async fn owner(
             let ours = known_key(settings)?;
             let joined =
                 join::join(how, &settings.member, ours.as_ref(), settings.require_keys).await?;
-            if let (None, Some(told), TokenKey::Own(path)) =
+            if let (None, Some(received), TokenKey::Own(path)) =
                 (&ours, &joined.token_key, &settings.token_key)
             {
-                key::keep(path, told)?;
+                key::keep(path, received)?;
             }
             members_file::save(dir, &joined.config);
             (joined.node, joined.genesis, draw()?)
@@ -99,7 +100,11 @@ pub(crate) async fn owner(
     };
     other_cluster::forget_superseded(dir)?;
     let (identity, config) = (owner.identity(incarnation), genesis.encode());
-    Disk::format_with(dir, identity, config, restored.as_mut(), &options)?;
+    let format = |state| Disk::format_with(dir, identity, config, state, &options);
+    match restored.as_mut() {
+        Some(state) => progress::during("Restoring the backup", || format(Some(state)))?,
+        None => format(None)?,
+    }
     bootstrap_file::remove(dir);
     if !joins && restored.is_none() {
         let members = genesis.members().len();

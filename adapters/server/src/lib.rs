@@ -3,6 +3,7 @@
 pub mod backup;
 mod boot;
 mod bootstrap_file;
+mod catch_up;
 mod files;
 mod find;
 mod first;

@@ -7,6 +7,7 @@
 
 use prometheus::IntCounter;
 use std::io::{self, Write};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, LazyLock, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
 use std::time::Duration;
@@ -25,6 +26,11 @@ pub(crate) static LEFT_OUT: LazyLock<IntCounter> = LazyLock::new(|| {
 
 /// The queue of this process.
 static MESSAGES: OnceLock<Arc<Messages>> = OnceLock::new();
+
+/// Returns to the start of the line on a terminal, and erases it.
+const ERASE: &[u8] = b"\r\x1b[K";
+/// Whether the last line on the terminal shows progress, and has no line end.
+static SHOWS_PROGRESS: AtomicBool = AtomicBool::new(false);
 
 /// Starts the thread that writes the lines of this process. `left_out_line` formats the line with
 /// the number of dropped lines.
@@ -50,11 +56,27 @@ pub fn flush() {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct StderrWriter;
 
+impl StderrWriter {
+    /// Replaces the last line of the terminal. The next lines that are written erase this text.
+    pub(crate) fn show_progress(self, text: &str) {
+        SHOWS_PROGRESS.store(!text.is_empty(), Ordering::Relaxed);
+        drop(send(&[ERASE, text.as_bytes()].concat()));
+    }
+}
+
+fn send(bytes: &[u8]) -> io::Result<()> {
+    match MESSAGES.get() {
+        Some(messages) => messages.add(bytes),
+        None => io::stderr().write_all(bytes)?,
+    }
+    Ok(())
+}
+
 impl Write for StderrWriter {
     fn write(&mut self, lines: &[u8]) -> io::Result<usize> {
-        match MESSAGES.get() {
-            Some(messages) => messages.add(lines),
-            None => io::stderr().write_all(lines)?,
+        match SHOWS_PROGRESS.swap(false, Ordering::Relaxed) {
+            true => send(&[ERASE, lines].concat())?,
+            false => send(lines)?,
         }
         Ok(lines.len())
     }

@@ -1,5 +1,6 @@
 //! Runs HTTP on its own thread and runtime, so that parsing requests does not delay the node.
 
+use crate::catch_up;
 use crate::given::CertificateFolder;
 use crate::rotation::Rotation;
 use std::io;
@@ -126,6 +127,12 @@ async fn run(
         return Ok(());
     };
     drop(spawn(rotation.follow()));
+    let (config, dialer) = (served.config.clone(), served.dialer.clone());
+    drop(spawn(catch_up::show(
+        config,
+        dialer,
+        served.registry.clone(),
+    )));
     match tenure_http::serve(listener, served).await {
         // The server is stopping.
         Ok(()) | Err(ServeError::Stopped(_)) => Ok(()),

@@ -43,7 +43,7 @@ fn a_failed_save_leaves_the_last_backup_and_a_damaged_one_is_not_restored() {
     assert_refused(&snapshot(&gone, &file), 75, "");
     assert_no_restore(&old, &file, "already belongs to a cluster");
     fs::remove_dir_all(&data).expect("it is there");
-    assert_refused(&snapshot(&from_data, &file), 78, "has no data of a server");
+    assert_refused(&snapshot(&from_data, &file), 78, "contains no server data");
     assert_eq!(fs::read(&file).expect("it is there"), bytes);
 
     assert_no_restore(&old, &pipe, "a regular file");
@@ -52,7 +52,7 @@ fn a_failed_save_leaves_the_last_backup_and_a_damaged_one_is_not_restored() {
     let damaged = old.path().join("damaged");
     for (content, cause) in [
         (&flipped[..], "damaged"),
-        (&bytes[..bytes.len() - 1], "cut off"),
+        (&bytes[..bytes.len() - 1], "truncated"),
         (&bytes[72..], "not a backup"),
         (&[], "not a backup"),
     ] {

@@ -19,6 +19,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tenure_rt::{clock, spawn};
+use tenure_server::progress::timed;
 
 /// The number of locks that all clients together hold from the beginning. They make 25 MB of
 /// snapshot.
@@ -52,7 +53,8 @@ pub(super) async fn measure(bench: &Bench) -> Result<CatchUpReport, Exit> {
     let phase = Arc::new(AtomicUsize::new(0));
     let each = HELD / bench.clients;
     let fill = |number| spawn(begin(number, each, stay[number as usize % stay.len()]));
-    let filled = results((0..bench.clients).map(fill).collect()).await?;
+    let filled = results((0..bench.clients).map(fill).collect());
+    let filled = timed(&format!("Taking {HELD} locks"), filled).await?;
     let run = |client| spawn(cycles(client, Arc::clone(&phase)));
     let clients = filled.into_iter().map(run).collect();
     let seconds = Duration::from_secs_f64(bench.seconds);
@@ -84,18 +86,19 @@ async fn phases(
         lasted[phase.fetch_add(1, Ordering::Relaxed)] = now.since(begin);
         begin = now;
     };
-    clock::sleep(seconds).await;
+    timed("Measuring with all servers", clock::sleep(seconds)).await;
     next();
     let had = applied(away).await?;
     own.servers[away].signal(Signal::KILL)?;
-    log_goes(own, away, had).await?;
+    timed("Measuring without the follower", log_goes(own, away, had)).await?;
     let behind = applied(leader).await?.saturating_sub(had);
     next();
     // Does not wait here for the server: the clients run on this thread and would stop.
     own.restart(away)?;
-    meet(endpoints[leader], endpoints[away]).await?;
+    let caught_up = meet(endpoints[leader], endpoints[away]);
+    timed("Measuring while the follower catches up", caught_up).await?;
     next();
-    clock::sleep(seconds).await;
+    timed("Measuring after the catch-up", clock::sleep(seconds)).await;
     next();
     Ok((behind, lasted))
 }

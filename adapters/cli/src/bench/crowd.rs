@@ -5,13 +5,14 @@
 use super::http::HttpConnection;
 use super::own::{LocalCluster, PATIENCE};
 use super::turns::Comparison;
-use super::{Bench, Servers as _, Speaks, count, no_service};
+use super::{Bench, Servers as _, Speaks, count, no_service, turn};
 use crate::exit::Exit;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tenure_rt::{clock, descriptors};
 
+const SIDES: [&str; 2] = ["alone", "beside the crowd"];
 /// The lock for which the crowd waits.
 const LOCK: &str = "crowd/one";
 /// How often the bench checks whether all of them wait.
@@ -35,8 +36,9 @@ pub(super) async fn measure(bench: &Bench) -> Result<Comparison, Exit> {
     let take = request("POST", &format!("/v1/locks/{LOCK}?ttl=none"), at);
     holder.ask(&[&take]).await.map_err(no_service)?;
     let (mut rounds, mut first) = (Vec::new(), None);
-    for _ in 0..bench.rounds {
-        let alone = count(bench, Speaks::of(bench), &own).await?;
+    for round in 1..=bench.rounds {
+        let turns = SIDES.map(|side| turn(bench, round, side));
+        let alone = count(bench, Speaks::of(bench), &own, &turns[0]).await?;
         let before = own.usage()?.rss_bytes;
         let wait = |number| format!("/v1/locks/{LOCK}?holder=waiter-{number}&wait=1h");
         let waiting = open(waiters, at, "POST", wait).await.map_err(no_service)?;
@@ -50,7 +52,7 @@ pub(super) async fn measure(bench: &Bench) -> Result<Comparison, Exit> {
             each(waiters, before, between),
             each(listeners, between, after),
         ));
-        let beside = count(bench, Speaks::of(bench), &own).await?;
+        let beside = count(bench, Speaks::of(bench), &own, &turns[1]).await?;
         drop((waiting, listening));
         all_wait(0, at).await?;
         rounds.push(vec![alone, beside]);
@@ -58,7 +60,7 @@ pub(super) async fn measure(bench: &Bench) -> Result<Comparison, Exit> {
     let (a_waiter, a_listener) = first.unwrap_or_default();
     Ok(Comparison {
         clients: bench.clients,
-        sides: vec!["alone", "beside the crowd"],
+        sides: SIDES.into(),
         rounds,
         beside: vec![
             ("waiters", waiters as u64),

@@ -14,6 +14,7 @@ use crate::exit::Exit;
 use rustix::process::Signal;
 use std::time::Duration;
 use tenure_rt::clock;
+use tenure_server::progress::timed;
 
 /// The pause between two failovers, in which the servers find each other again.
 const SETTLE: Duration = Duration::from_millis(500);
@@ -35,20 +36,33 @@ pub(super) async fn measure(bench: &Bench, times: u16) -> Result<FailoverReport,
     let mut own = LocalCluster::start_for_faults(bench, "--failover").await?;
     Ok(FailoverReport {
         servers: own.count(),
-        killed: all(times, async || fail_leader(&mut own, Signal::KILL).await).await?,
-        stopped: all(times, async || fail_leader(&mut own, Signal::STOP).await).await?,
-        follower_killed: all(times, async || fail_follower(&mut own, Signal::KILL).await).await?,
-        follower_stopped: all(times, async || fail_follower(&mut own, Signal::STOP).await).await?,
+        killed: all("Killing the leader", times, async || {
+            fail_leader(&mut own, Signal::KILL).await
+        })
+        .await?,
+        stopped: all("Stopping the leader", times, async || {
+            fail_leader(&mut own, Signal::STOP).await
+        })
+        .await?,
+        follower_killed: all("Killing a follower", times, async || {
+            fail_follower(&mut own, Signal::KILL).await
+        })
+        .await?,
+        follower_stopped: all("Stopping a follower", times, async || {
+            fail_follower(&mut own, Signal::STOP).await
+        })
+        .await?,
     })
 }
 
 async fn all(
+    what: &str,
     times: u16,
     mut one: impl AsyncFnMut() -> Result<Duration, Exit>,
 ) -> Result<Vec<Duration>, Exit> {
     let mut took = Vec::new();
-    for _ in 0..times {
-        took.push(one().await?);
+    for number in 1..=times {
+        took.push(timed(&format!("{what} ({number} of {times})"), one()).await?);
     }
     took.sort_unstable();
     Ok(took)

@@ -100,7 +100,7 @@ impl ForeignCluster {
         for ChildGuard(child) in &mut self.processes {
             if let Some(status) = child.try_wait()? {
                 let what = format!(
-                    "it ended at its start ({status}): check that it is the server's program"
+                    "it exited during startup ({status}): check that it is the server's program"
                 );
                 return Err(Exit::about(Code::Config, &self.subject)(what));
             }

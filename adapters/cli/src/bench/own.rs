@@ -196,7 +196,9 @@ impl Servers for LocalCluster {
 
 impl ServerProcess {
     fn start(program: &Path, dev: &DevServers, member: u16) -> io::Result<Self> {
-        let mut child = dev.command_of(program, member).spawn()?;
+        let mut command = dev.command_of(program, member);
+        // The progress line on the terminal is that of the bench.
+        let mut child = command.env("TERM", "dumb").spawn()?;
         let stdout = BufReader::new(child.stdout.take().expect("standard output is a pipe"));
         let (tell, said) = mpsc::sync_channel(1024);
         let mut lines = stdout.lines().map_while(Result::ok);
@@ -212,7 +214,7 @@ impl ServerProcess {
     /// Reads the server's reports until `find` returns a value.
     fn hear<T>(&self, find: impl Fn(&str) -> Option<T>) -> Result<T, Exit> {
         loop {
-            let silent = |_| Exit::system("a server that was started does not answer");
+            let silent = |_| Exit::system("a server of the benchmark does not answer");
             let line = self.said.recv_timeout(PATIENCE).map_err(silent)?;
             self.note(&line);
             if let Some(found) = find(&line) {

@@ -1,7 +1,7 @@
 //! Measures several sides in turn, so that other load on the machine affects all alike.
 
 use super::own::PATIENCE;
-use super::{Bench, BenchResult, Measurement, Servers, Speaks, count};
+use super::{Bench, BenchResult, Measurement, Servers, Speaks, count, turn};
 use crate::exit::Exit;
 use crate::print::joined;
 use std::time::Duration;
@@ -26,10 +26,10 @@ pub(super) async fn take_turns(
     sides: &[(&'static str, Speaks, &dyn Servers)],
 ) -> Result<Comparison, Exit> {
     let mut rounds = Vec::new();
-    for _ in 0..bench.rounds {
+    for number in 1..=bench.rounds {
         let mut round = Vec::new();
-        for (_, speaks, servers) in sides {
-            round.push(count(bench, *speaks, *servers).await?);
+        for (side, speaks, servers) in sides {
+            round.push(count(bench, *speaks, *servers, &turn(bench, number, side)).await?);
             // Otherwise the next side would share the disk with this one.
             let until = clock::now().plus(PATIENCE);
             while servers.are_busy() && clock::now() < until {

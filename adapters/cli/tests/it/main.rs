@@ -12,6 +12,7 @@ mod locked;
 mod name_lookup;
 mod operators;
 mod process_tree;
+mod progress;
 mod receiver;
 mod recipes;
 mod refused;

@@ -1,6 +1,7 @@
 //! Makes a backup from the data directory of a stopped server, which needs no majority.
 
 use super::mark_of;
+use crate::progress::Progress;
 use crate::{boot, key};
 use std::fs::{self, File};
 use std::io::{self, Seek as _, Write as _};
@@ -20,7 +21,7 @@ use tenure_rt::clock;
 #[derive(Debug, thiserror::Error)]
 pub enum SurvivorError {
     /// The directory has no state.
-    #[error("{0} has no data of a server")]
+    #[error("{0} contains no server data")]
     Empty(PathBuf),
     /// A server runs on the directory.
     #[error("{0}: stop the server first, or leave out --data to ask the running cluster")]
@@ -133,7 +134,9 @@ fn apply_accepted(machine: &mut Machine, recovered: &Recovered) -> u64 {
 fn write_snapshot(machine: &mut Machine, of: ClusterId, to: &mut File) -> io::Result<SnapshotId> {
     let (mut encoder, header) = Encoder::begin(of, machine.applied());
     to.write_all(&header)?;
+    let mut progress = Progress::of_bytes("Saving the backup", None);
     let (id, _) = machine.write_snapshot(|_, chunk| {
+        progress.add(chunk.len());
         to.write_all(&encoder.chunk(chunk))?;
         to.write_all(chunk)
     })?;
