@@ -12,13 +12,13 @@ pub(crate) struct Survey(Arc<Mutex<Option<CachedSurvey>>>);
 
 struct CachedSurvey {
     began: HostTime,
-    heard: Arc<RawValue>,
+    result: Arc<RawValue>,
 }
 
 impl Survey {
     /// The result of a round that began after this call, for which `ask` is used if there is none
     /// yet. None only if this server stops.
-    pub(crate) async fn heard(
+    pub(crate) async fn result(
         &self,
         ask: impl Future<Output = Box<RawValue>> + Send + 'static,
     ) -> Option<Arc<RawValue>> {
@@ -32,10 +32,10 @@ impl Survey {
                 Some(round) if round.began >= asked => round,
                 _ => CachedSurvey {
                     began: clock::now(),
-                    heard: ask.await.into(),
+                    result: ask.await.into(),
                 },
             };
-            Arc::clone(&last.insert(round).heard)
+            Arc::clone(&last.insert(round).result)
         });
         round.await.ok()
     }

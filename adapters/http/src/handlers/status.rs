@@ -118,14 +118,14 @@ documents! {
     }
 
     /// A member and the status that it reported.
-    struct ServerBody of(member: Member, heard: Result<StatusBody, String>) {
+    struct ServerBody of(member: Member, answer: Result<StatusBody, String>) {
         id: u64 = member.node.get(),
         http: String = member.http,
         location: String = member.location,
         role: &'static str = role(member.role),
-        status?: Option<StatusBody> = heard.as_ref().ok().cloned(),
+        status?: Option<StatusBody> = answer.as_ref().ok().cloned(),
         /// Why there is no status.
-        error?: Option<String> = heard.err(),
+        error?: Option<String> = answer.err(),
     }
 }
 
@@ -140,9 +140,9 @@ pub(crate) async fn all(context: Context, _: Box<()>) -> Answered {
     context.sees_everything().await?;
     let asked = context.clone();
     let ask = async { to_raw_value(&ask_all(asked).await).expect("a status is always JSON") };
-    let heard = context.state().survey.heard(ask).await;
-    let heard = heard.ok_or_else(|| Problem::failed(&Failure::NoQuorum))?;
-    Ok(plain(&&*heard))
+    let servers = context.state().survey.result(ask).await;
+    let servers = servers.ok_or_else(|| Problem::failed(&Failure::NoQuorum))?;
+    Ok(plain(&&*servers))
 }
 
 /// Asks all servers at the same time, so this takes as long as the slowest one.
@@ -160,17 +160,20 @@ async fn ask_all(context: Context) -> ServersBody {
 }
 
 async fn ask(context: Context, member: Member) -> ServerBody {
-    let heard = if member.node == context.config().me() {
+    let answer = if member.node == context.config().me() {
         Ok(status(&context).await)
     } else {
         ask_other(&context.state().dialer, &member.http, context.trace()).await
     };
     let own = context.config().cluster().to_string();
-    let heard = heard.and_then(|status| match &status.cluster {
+    let answer = answer.and_then(|status| match &status.cluster {
         Some(other) if *other != own => Err(format!("it belongs to another cluster, {other}")),
+        _ if status.id != member.node.get() => {
+            Err(format!("server {} answers at its address", status.id))
+        }
         _ => Ok(status),
     });
-    ServerBody::of(member, heard)
+    ServerBody::of(member, answer)
 }
 
 async fn ask_other(dialer: &Dialer, http: &str, trace: TraceId) -> Result<StatusBody, String> {
