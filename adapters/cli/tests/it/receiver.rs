@@ -1,6 +1,8 @@
 //! A receiver of webhooks on loopback. The test decides how each request is answered.
 
-use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, date_time_ymd};
+use rcgen::{
+    BasicConstraints, Certificate, CertificateParams, DnType, IsCa, Issuer, KeyPair, date_time_ymd,
+};
 use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::{ServerConfig, ServerConnection, StreamOwned, version};
@@ -79,6 +81,15 @@ impl Receiver {
         Self { address, posted }
     }
 
+    pub(crate) fn with_certificate(certificate: &Certificate, key: &KeyPair) -> Self {
+        let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
+        let config = ServerConfig::builder_with_provider(Arc::new(default_provider()));
+        let config = config.with_protocol_versions(&[&version::TLS13]);
+        let config = config.expect("it has TLS 1.3").with_no_client_auth();
+        let config = config.with_single_cert(vec![certificate.der().clone()], key);
+        Self::start(Some(Arc::new(config.expect("they match"))))
+    }
+
     pub(crate) fn next(&self) -> Posted {
         self.posted.recv_timeout(PATIENCE).expect("a request comes")
     }
@@ -132,11 +143,6 @@ impl Authority {
         let mut params = CertificateParams::new([host.to_owned()]).expect("it is a host");
         params.not_after = date_time_ymd(year, 1, 1);
         let certificate = params.signed_by(&key, &self.issuer).expect("it is whole");
-        let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
-        let config = ServerConfig::builder_with_provider(Arc::new(default_provider()));
-        let config = config.with_protocol_versions(&[&version::TLS13]);
-        let config = config.expect("it has TLS 1.3").with_no_client_auth();
-        let config = config.with_single_cert(vec![certificate.der().clone()], key);
-        Receiver::start(Some(Arc::new(config.expect("they match"))))
+        Receiver::with_certificate(&certificate, &key)
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::receiver::{Authority, Posted, Receiver, header};
 use crate::run::{assert_fails, free_ports, output, tenure};
+use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::fs;
@@ -272,6 +273,28 @@ fn the_certificate_of_a_receiver_is_checked() {
         says(&start(&receiver, "127.0.0.1", &with_ca), why);
         assert!(receiver.is_silent());
     }
+}
+
+/// By default `openssl req -x509` marks a certificate as that of a CA.
+#[test]
+fn a_self_signed_certificate_is_its_own_ca_file_if_it_is_made_as_advised() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let start = |is_ca| {
+        let key = KeyPair::generate().expect("there are random numbers");
+        let mut params = CertificateParams::new(["127.0.0.1".to_owned()]).expect("it is a host");
+        params.is_ca = is_ca;
+        let certificate = params.self_signed(&key).expect("it is valid");
+        fs::write(folder.path().join("ca"), certificate.pem()).expect("there is room");
+        let receiver = Receiver::with_certificate(&certificate, &key);
+        let url = format!("https://{}", receiver.address);
+        let mut command = dev(&folder, &["--notify", &url, "--notify-ca-file", "ca"]);
+        (receiver, Process::start(&mut command))
+    };
+    let (receiver, server) = start(IsCa::Ca(BasicConstraints::Unconstrained));
+    says(&server, "-addext basicConstraints=critical,CA:FALSE");
+    assert!(receiver.is_silent());
+    let (receiver, _server) = start(IsCa::ExplicitNoCa);
+    receiver.accept(is_ready);
 }
 
 #[test]
