@@ -315,7 +315,8 @@ async fn change_all() {
     let [_, other_key] = new.sign("locks.example", now);
     let lines = server.process.lines();
     server.write("tls/tls.key", &other_key);
-    let logged = "the previous certificates stay in use, and that of the server ends in 100 days";
+    let logged =
+        "the previous certificates stay in use, and the server's certificate expires in 100 days";
     server.process.line_after(lines, PATIENCE, logged, |line| {
         line.contains(logged).then_some(())
     });

@@ -228,7 +228,10 @@ fn a_server_that_missed_a_rotation_says_what_to_do() {
     let mut last = cluster.serve(SERVERS);
     assert_eq!(last.end(PATIENCE).code(), Some(78));
     let said = last.output();
-    assert!(said.contains("copy their newest file there"), "{said}");
+    assert!(
+        said.contains("copy their newest file to this server"),
+        "{said}"
+    );
     std::fs::write(&key, newest).expect("there is room");
     cluster.step(&["--drop", "--lose-locks"], ONE_KEY);
 

@@ -306,7 +306,7 @@ fn an_api_key_that_ends_soon_is_announced(hosts: &Hosts) {
     hosts.logs(&["an API key ends soon", "tenure user key 'brief'", "days=19"]);
     let doctor = text(&hosts.tenure(CLIENT, "doctor").stdout);
     assert!(
-        doctor.contains("an API key of brief ends in 19 days"),
+        doctor.contains("an API key of brief expires in 19 days"),
         "{doctor}"
     );
 }

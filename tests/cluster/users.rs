@@ -226,9 +226,11 @@ fn explain_says_of_a_user_what_the_servers_tell_that_user() {
             "{claim}: {}",
             said(&explained)
         );
+        // Only the operator has given `--root`, which the advised command then has too.
+        let root = format!(" --root {}", cluster.folder.path().display());
         let why = text(&told.stderr)
             .replace("tenure: ", "")
-            .replace(" (forbidden)", "");
+            .replace(" (forbidden)", &root);
         assert!(
             text(&explained.stderr).ends_with(&why),
             "{claim}: {}",

@@ -114,7 +114,7 @@ impl ClusterState {
         let asked = addresses.iter().cloned();
         let asked: Vec<_> = asked.map(|http| spawn(view_of(cluster, http))).collect();
         let mut views = Vec::new();
-        let mut problem = Exit::new(Code::NoService, "no server gives its HTTP address");
+        let mut problem = Exit::new(Code::NoService, "no server has reported its HTTP address");
         for view in asked {
             match view.await {
                 Ok(Ok(view)) => views.push(view),
@@ -135,7 +135,11 @@ impl ClusterState {
     pub(crate) fn merged(views: Vec<Self>) -> Self {
         let mut all = BTreeMap::<u64, ReportedServer>::new();
         let detail = |it: &ReportedServer| it.status.as_ref().map(|status| status.program_level);
-        for server in views.into_iter().flat_map(|view| view.servers) {
+        for mut server in views.into_iter().flat_map(|view| view.servers) {
+            // A server of an earlier version reports the status of any server at a member's address.
+            if let Some(other) = server.status.take_if(|it| ![0, server.id].contains(&it.id)) {
+                server.error = Some(format!("server {} answers at its address", other.id));
+            }
             let known = all.get(&server.id);
             if known.is_none_or(|known| known.status.is_none() || detail(known) < detail(&server)) {
                 all.insert(server.id, server);
@@ -149,6 +153,11 @@ impl ClusterState {
     pub(crate) fn up(&self) -> impl Iterator<Item = (u64, &ReportedStatus)> {
         let each = self.servers.iter();
         each.filter_map(|server| Some((server.id, server.status.as_ref()?)))
+    }
+
+    /// Whether this server answers.
+    pub(crate) fn is_up(&self, id: u64) -> bool {
+        self.up().any(|(up, _)| up == id)
     }
 
     /// The servers that do not answer, each with the reason.

@@ -5,6 +5,7 @@
 //! cluster without a leader. The exit code is 1 for warnings too, or no scheduled job would notice
 //! them.
 
+use crate::advice;
 use crate::args::{Output, ViewArgs};
 use crate::exit::Exit;
 use crate::print::{line, text};
@@ -91,7 +92,7 @@ impl Check {
     }
 
     fn fix(mut self, act: impl Into<String>) -> Self {
-        self.act = act.into();
+        self.act = advice::complete(&act.into());
         self
     }
 

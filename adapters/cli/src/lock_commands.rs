@@ -1,6 +1,7 @@
 //! The commands `acquire`, `release`, `explain`, `show` and `ls`.
 
 use crate::access;
+use crate::advice;
 use crate::args::{
     AcquireArgs, ClaimArgs, Explain, GrantProofArgs, Kinds, Ls, Output, ReleaseArgs, Service, Show,
     Ttl,
@@ -318,7 +319,7 @@ pub(crate) fn not_acquired(error: &Error) -> Exit {
 pub(crate) fn with_holders(error: &Error) -> Exit {
     let by = error.rejection().map(|no| no.by.as_slice());
     let mut exit = refused(error);
-    exit.message = format!("{error}{}", holders(by.unwrap_or_default()));
+    exit.message += &holders(by.unwrap_or_default());
     exit
 }
 
@@ -347,9 +348,10 @@ fn refused(error: &Error) -> Exit {
         _ if error.is(codes::UNAUTHENTICATED) || error.is(codes::FORBIDDEN) => Code::NotPermitted,
         _ => Code::Refused,
     };
-    let message = match error.is(codes::BAD_PROOF) {
-        true => format!("{error}: {NOT_OF_THIS_LOCK}"),
-        false => error.to_string(),
+    let message = match error {
+        _ if error.is(codes::BAD_PROOF) => format!("{error}: {NOT_OF_THIS_LOCK}"),
+        _ if error.is(codes::UNKNOWN_ZONE) => format!("{error}: {}", advice::for_unknown_zone()),
+        _ => error.to_string(),
     };
     Exit {
         code,

@@ -2,6 +2,7 @@
 //!
 //! This is not the JSON format of `tracing-subscriber`, which cannot add a field to every event.
 
+use crate::advice;
 use crate::escape::escape;
 use crate::exit::Exit;
 use clap::ValueEnum;
@@ -118,7 +119,11 @@ pub(crate) fn notice(text: fmt::Arguments<'_>) {
 }
 
 fn say(lines: &str) {
-    let lines = escape(lines, &['\n']);
+    // Other lines are results, which may begin with a user's text.
+    let lines = match lines.starts_with("tenure: ") {
+        true => escape(&advice::complete(lines), &['\n']),
+        false => escape(lines, &['\n']),
+    };
     // If standard error is closed, the message is lost.
     drop(messages::StderrWriter.write_all(lines.as_bytes()));
 }

@@ -9,6 +9,7 @@ macro_rules! eprintln {
 }
 
 mod access;
+mod advice;
 mod args;
 mod bench;
 mod change;
@@ -64,7 +65,10 @@ fn main() -> ExitCode {
     let typed = args::arguments();
     if let Some(words) = lock::parse_args(typed.iter().cloned()) {
         let service = words.run.service.clone();
-        let done = service.begin().and_then(|()| run(CliCommand::Lock(words)));
+        let done = service.begin().and_then(|()| {
+            advice::remember(&typed);
+            run(CliCommand::Lock(words))
+        });
         return ended(done, Some(service.endpoints()));
     }
     let program = std::iter::once(OsString::from("tenure"));
@@ -90,6 +94,8 @@ fn main() -> ExitCode {
         _ => Ok(()),
     };
     let done = begun.and_then(|()| {
+        // Only now: a command that repairs a wrong `--root` must not have that flag.
+        advice::remember(&typed);
         if matches!(cli.command, CliCommand::Serve(_)) {
             server_signals::handle()?;
         } else if !cli.command.handles_stop_signals() {

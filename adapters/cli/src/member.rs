@@ -240,7 +240,7 @@ async fn ls(ViewArgs { service, output }: &ViewArgs) -> Result<(), Exit> {
     let leader = servers.leader();
     let state = |member: &Value| {
         let id = member["id"].as_u64().unwrap_or_default();
-        match is_up(&servers, id) {
+        match servers.is_up(id) {
             _ if leader == Some(id) => "leads",
             true => "up",
             false => "down",
@@ -258,14 +258,6 @@ async fn ls(ViewArgs { service, output }: &ViewArgs) -> Result<(), Exit> {
     let staying = staying.map(|member| row(member, state(member)));
     TablePrinter::new(head).page(staying.chain(leaving.map(|member| row(member, "leaves"))))?;
     print::lines(invitations.map(invitation_line))
-}
-
-/// Whether this member answers. Another server at its address does not count.
-fn is_up(servers: &ClusterState, id: u64) -> bool {
-    // A server of an earlier version may not report its number.
-    servers
-        .up()
-        .any(|(at, status)| at == id && [0, id].contains(&status.id))
 }
 
 fn invitation_line(invitation: &Value) -> String {

@@ -15,12 +15,10 @@ use tenure_rt::net::{Dialer, Stream};
 use tenure_rt::sync::mpsc;
 use tenure_rt::tls::User;
 use tenure_rt::{clock, spawn};
+use tenure_server::shell;
 
 /// How long a server may take to accept a connection, and again to answer.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(1);
-
-/// How long a server without TLS may take to send its hello, if it is not very busy.
-const HELLO_PATIENCE: Duration = Duration::from_millis(300);
 
 /// The answer at one endpoint.
 pub(crate) struct EndpointAnswer {
@@ -60,22 +58,22 @@ pub(crate) fn urls() -> Vec<String> {
 /// The answers of the endpoints, until one has listed the servers of the cluster, or none does so
 /// soon.
 pub(crate) async fn until_one_answers(endpoints: &[String]) -> Vec<EndpointAnswer> {
-    let (tell, mut told) = mpsc::channel(endpoints.len().max(1));
+    let (sender, mut receiver) = mpsc::channel(endpoints.len().max(1));
     for endpoint in endpoints.iter().cloned() {
-        let tell = tell.clone();
+        let sender = sender.clone();
         drop(spawn(async move {
-            drop(tell.send(ask_one(endpoint).await).await)
+            drop(sender.send(ask_one(endpoint).await).await)
         }));
     }
-    drop(tell);
+    drop(sender);
     let until = clock::now().plus(3 * PATIENCE);
-    let mut heard: Vec<EndpointAnswer> = Vec::new();
-    while heard.last().is_none_or(|one| one.answer.is_err())
-        && let Some(Some(one)) = clock::timeout(until.since(clock::now()), told.recv()).await
+    let mut answers: Vec<EndpointAnswer> = Vec::new();
+    while answers.last().is_none_or(|one| one.answer.is_err())
+        && let Some(Some(one)) = clock::timeout(until.since(clock::now()), receiver.recv()).await
     {
-        heard.push(one);
+        answers.push(one);
     }
-    heard
+    answers
 }
 
 async fn ask_one(endpoint: String) -> EndpointAnswer {
@@ -89,7 +87,7 @@ async fn ask_one(endpoint: String) -> EndpointAnswer {
     let beside = ask_port(native.to_string()).await;
     let explained = |why| {
         format!(
-            "is a port for HTTP, and the native port is not {native} ({why}): set --endpoints or TENURE_ENDPOINTS to it"
+            "is a port for HTTP, and the native port is not {native} ({why}): set --endpoints or TENURE_ENDPOINTS to the native address"
         )
     };
     EndpointAnswer {
@@ -107,9 +105,10 @@ async fn ask_port(endpoint: String) -> EndpointAnswer {
             Err(error.to_string())
         }
         Ok(stream) => match greeting(stream).await {
-            Greeting::WantsTls => Err(
-                "uses TLS, and needs an API key: run `tenure login HOST:PORT`, set TENURE_API_KEY, or add --root PATH, its data directory or configuration file".to_owned(),
-            ),
+            Greeting::WantsTls => Err(format!(
+                "uses TLS, and needs an API key: run `tenure login {}`, set TENURE_API_KEY, or add --root PATH with the server's data directory or configuration file",
+                shell::word(&endpoint)
+            )),
             Greeting::Http => {
                 is_http = true;
                 Err("is a port for HTTP".to_owned())
@@ -150,33 +149,29 @@ enum Greeting {
     Unknown,
 }
 
-/// Reads the hello, which a server sends at once. One that expects TLS waits for the client to begin
-/// instead, and answers invalid bytes with a TLS alert. A port for HTTP answers them with an error.
+/// Sends the probe, and reads the first answer. A native port sends its hello, or a TLS alert if it
+/// expects TLS.
 async fn greeting(mut stream: Stream) -> Greeting {
     const ALERT: u8 = 21; // RFC 8446, section 5.1
     let is_plain = stream.caller().user() == User::Local;
-    let patience = if is_plain { HELLO_PATIENCE } else { PATIENCE };
-    let mut heard = BytesMut::new();
-    if let Some(cluster) = clock::timeout(patience, read_hello(&mut stream, &mut heard)).await {
-        return cluster.map_or(Greeting::Unknown, Greeting::Hello);
-    }
     let asked = async {
-        stream.write_all(&mut BytesMut::zeroed(5)).await.ok()?;
-        stream.read(&mut heard).await.ok()?;
-        if is_plain && heard.first() == Some(&ALERT) {
+        let mut probe = BytesMut::from(&Options::PORT_PROBE[..]);
+        stream.write_all(&mut probe).await.ok()?;
+        let mut input = BytesMut::new();
+        stream.read(&mut input).await.ok()?;
+        if is_plain && input.first() == Some(&ALERT) {
             return Some(Greeting::WantsTls);
         }
-        if heard.starts_with(b"HTTP/") {
-            let wants_tls = String::from_utf8_lossy(&heard).contains("this port uses TLS");
+        if input.starts_with(b"HTTP/") {
+            let wants_tls = String::from_utf8_lossy(&input).contains("this port uses TLS");
             return Some(if wants_tls {
                 Greeting::WantsTls
             } else {
                 Greeting::Http
             });
         }
-        read_hello(&mut stream, &mut heard)
-            .await
-            .map(Greeting::Hello)
+        let cluster = read_hello(&mut stream, &mut input).await;
+        cluster.map(Greeting::Hello)
     };
     let asked = clock::timeout(PATIENCE, asked).await;
     asked.flatten().unwrap_or(Greeting::Unknown)
@@ -185,7 +180,7 @@ async fn greeting(mut stream: Stream) -> Greeting {
 async fn read_hello(stream: &mut Stream, input: &mut BytesMut) -> Option<ClusterId> {
     let mut connection = ClientConnection::default();
     loop {
-        match connection.read(input).ok()?.map(|heard| heard.message) {
+        match connection.read(input).ok()?.map(|read| read.message) {
             Some(ServerMessage::Hello { cluster, .. }) => return Some(cluster),
             None if stream.read(input).await.ok()? > 0 => {}
             Some(_) | None => return None,
@@ -206,8 +201,8 @@ async fn discover_servers(endpoint: &str) -> Result<Servers, String> {
 
 /// Explains why no server answered, for each endpoint.
 pub(crate) async fn why(endpoints: &[String]) -> String {
-    let heard = ask_each(endpoints).await;
-    if heard.iter().all(|heard| heard.is_refused) {
+    let answers = ask_each(endpoints).await;
+    if answers.iter().all(|one| one.is_refused) {
         let endpoints = endpoints.join(", ");
         let has_cluster = endpoints.replace(' ', "") != DEFAULT_ENDPOINTS
             || access::is_root()
@@ -222,17 +217,17 @@ pub(crate) async fn why(endpoints: &[String]) -> String {
         };
         return format!("no server listens at {endpoints}. {advice}");
     }
-    let each = heard.iter().map(|heard| {
-        let said = match &heard.answer {
+    let each = answers.iter().map(|one| {
+        let said = match &one.answer {
             Err(error) => error.clone(),
             Ok(servers) => match servers.servers.iter().find(|server| server.leader) {
-                Some(leader) => format!("answers by now, and server {} leads", leader.node),
+                Some(leader) => format!("answers now, and server {} is the leader", leader.node),
                 None => {
                     "answers, but there is no leader: a majority of the servers must run".to_owned()
                 }
             },
         };
-        format!("{} {said}", heard.endpoint)
+        format!("{} {said}", one.endpoint)
     });
     joined(each, "; ")
 }

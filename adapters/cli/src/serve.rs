@@ -22,7 +22,7 @@ use tenure_server::notify::{Notifier, Reporter};
 use tenure_server::settings::path_in;
 use tenure_server::{
     BootstrapError, ClusterSource, Counting, HostError, Join, JoinCredential, JoinError, Server,
-    Settings, StartError, Status, TokenKey, messages,
+    Settings, StartError, Status, TokenKey, messages, shell,
 };
 
 pub(crate) fn run(serve: &Serve) -> Result<(), Exit> {
@@ -185,7 +185,10 @@ fn invitation(said: &str) -> Result<JoinCredential, Exit> {
 
 /// The next step for an operator who has founded a cluster.
 fn founded(settings: &Settings) -> String {
-    let (version, data) = (env!("CARGO_PKG_VERSION"), settings.data.display());
+    let (version, data) = (
+        env!("CARGO_PKG_VERSION"),
+        shell::word(settings.data.display()),
+    );
     format!(
         "Tenure {version}: new cluster, TLS on. Next: tenure member invite --count 2 --root {data}\n"
     )
@@ -412,7 +415,7 @@ fn banner(name: &str, settings: &Settings) -> String {
 
 /// The line with a command that takes a lock over TLS.
 pub(crate) fn with_root(data: &Path) -> String {
-    let data = data.display();
+    let data = shell::word(data.display());
     format!("Take a lock:  tenure acquire deploy/prod --root {data}\n")
 }
 

@@ -20,12 +20,12 @@ directory, or the `token_key` file.";
 
 /// What an operator can do if the cluster gives no backup.
 const WITHOUT_MAJORITY: &str = "\
-If a majority is lost for good, stop a remaining server, and save what it has with --data DIR";
+If a majority of the servers is permanently lost, stop a remaining server, and back up its data with --data DIR";
 
 /// The commands of `snapshot`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum SnapshotCommand {
-    /// Save a backup of the running cluster, or of what one stopped server has.
+    /// Save a backup of the running cluster, or of the data of one stopped server.
     #[command(after_help = "\
 Examples:
   tenure snapshot save tenure.backup                          # from the running cluster
@@ -33,9 +33,9 @@ Examples:
   tenure snapshot save - > tenure.backup                      # to standard output
 `tenure serve --restore FILE` starts a new cluster from it.")]
     Save(SaveArgs),
-    /// Check a backup without a server, and show what it has and what a restore loses.
+    /// Check a backup without a server, and show its contents and what a restore would lose.
     Status(StatusArgs),
-    /// Correct the date of a backup that a server with a fast clock has made.
+    /// Correct the date of a backup that was made while a server's clock was ahead.
     SetAge(SetAgeArgs),
 }
 
@@ -69,7 +69,7 @@ pub(crate) struct SetAgeArgs {
     /// File of the backup.
     #[arg(value_parser = path())]
     file: PathBuf,
-    /// How long ago the backup was made, such as 48h. Too much does no harm; with too little, fences can repeat.
+    /// How long ago the backup was made, such as 48h. An overestimate is safe; an underestimate can make fencing tokens repeat.
     #[arg(value_name = "TIME", value_parser = duration)]
     age: Duration,
 }

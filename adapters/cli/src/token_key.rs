@@ -1,6 +1,7 @@
 //! `tenure token-key`: creates the secret that the servers of a cluster share, and replaces it while
 //! they run.
 
+use crate::advice;
 use crate::args::{Service, path};
 use crate::cluster::{ClusterState, ReportedStatus};
 use crate::exit::Exit;
@@ -14,18 +15,18 @@ use tenure_server::key::{self, RotationStep};
 /// The arguments of `tenure token-key`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-To replace the key of a running cluster, copy FILE to every server after each step:
+To rotate the key of a running cluster, run these steps, and copy FILE to every server after each:
   tenure token-key --add FILE
-  tenure token-key --swap FILE     then give each client a new API key: tenure user key ci;
-                                   and those with a file of /ca.crt a new one
-  tenure token-key --drop FILE     old API keys end
-`tenure doctor` says how far it is, and which servers lack the newest file.
-Servers use a changed file within 20 seconds. If only the file is mounted into a container, restart
-the container. Clients stay connected and keep their locks. A step may be repeated.
-If the key leaked, do not rotate it: until --drop it still gives full access. Stop
-all servers, create a new file, copy it to all, and start them.")]
+  tenure token-key --swap FILE     then give each client a new API key (tenure user key USER),
+                                   and a new copy of /ca.crt if it uses one
+  tenure token-key --drop FILE     old API keys stop working
+`tenure doctor` shows the current step, and which servers lack the newest file.
+Servers read a changed file within 20 seconds. If only the file is mounted into a container, restart
+the container. Clients stay connected and keep their locks. Repeating a step is safe.
+If the key has leaked, do not rotate it, because it gives full access until --drop. Instead, stop
+all servers, create a new file, copy it to all of them, and start them.")]
 pub(crate) struct TokenKeyArgs {
-    /// The file. Without a step it is created. Any program that can read it has full access.
+    /// File of the token key. Without --add, --swap or --drop, it is created. Any program that can read it has full access.
     #[arg(value_parser = path())]
     file: PathBuf,
     /// Add a new key, and accept both.
@@ -37,7 +38,7 @@ pub(crate) struct TokenKeyArgs {
     /// Remove the old key. No lock or session may need it, and each user needs a new API key.
     #[arg(long, group = "step")]
     drop: bool,
-    /// Skip these checks. Clients may lose their locks, and need new API keys.
+    /// Skip the checks before a step. Clients may lose their locks, and need new API keys.
     #[arg(long, requires = "step")]
     lose_locks: bool,
     #[command(flatten)]
@@ -56,25 +57,27 @@ pub(crate) async fn token_key(words: &TokenKeyArgs) -> Result<(), Exit> {
         are_ready(step, name, &words.service).await?;
     }
     step.take(&words.file).map_err(Exit::config)?;
-    print::line(done(step, next.is_some()))
+    print::line(advice::complete(done(step, next.is_some())))
 }
 
 /// What happened, and what is next.
 const fn done(step: RotationStep, has_changed: bool) -> &'static str {
     match step {
         RotationStep::Add | RotationStep::Swap if !has_changed => {
-            "The file had this step already. `tenure doctor` names the servers that lack the newest file"
+            "This step was already applied to the file. `tenure doctor` names the servers that lack the newest file"
         }
         RotationStep::Drop if !has_changed => {
             "The file has only one key, so nothing changed. `tenure doctor` names the servers that lack the newest file"
         }
-        RotationStep::Add => "The file has a new key. Copy it to every server; next: --swap",
+        RotationStep::Add => {
+            "The file has a new key. Copy it to every server, and then run this command with --swap"
+        }
         RotationStep::Swap => {
-            "The new key signs. Copy the file to every server. 20 seconds later give all clients new API keys, \
-             and those with a file of /ca.crt a new one; next: --drop"
+            "The new key signs. Copy the file to every server, and wait 20 seconds. Give all clients new API keys, \
+             and a new copy of /ca.crt if they use one. Then run this command with --drop"
         }
         RotationStep::Drop => {
-            "The old key is gone, and all old API keys. Copy the file to every server."
+            "The old key is gone, and old API keys stop working. Copy the file to every server."
         }
     }
 }
@@ -83,9 +86,9 @@ const fn done(step: RotationStep, has_changed: bool) -> &'static str {
 async fn are_ready(step: RotationStep, name: &str, service: &Service) -> Result<(), Exit> {
     let refused = |why: String| {
         let risk = "--lose-locks skips this check, and clients may lose their locks";
-        Exit::refused(format!("the key stays: {why}. {risk}"))
+        Exit::refused(format!("the key was not changed: {why}. {risk}"))
     };
-    let unasked = |exit: Exit| refused(format!("the servers can't be asked ({})", exit.message));
+    let unasked = |exit: Exit| refused(format!("the servers can't be reached ({})", exit.message));
     let asked = async { ClusterState::ask(&web::addresses(service).await?).await };
     let servers = match asked.await {
         Ok(servers) => servers,
@@ -94,7 +97,7 @@ async fn are_ready(step: RotationStep, name: &str, service: &Service) -> Result<
         Err(exit) => return Err(unasked(exit)),
     };
     if let Some((server, why)) = servers.down().next().filter(|_| step != RotationStep::Add) {
-        let why = format!("server {} can't be asked ({why})", server.id);
+        let why = format!("server {} can't be reached ({why})", server.id);
         return Err(refused(why));
     }
     let needs = |(id, status)| needs(step, name, id, status);

@@ -12,6 +12,7 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use tenure_server::shell;
 
 pub(crate) use explain::explain;
 pub(crate) use list::whoami;
@@ -31,7 +32,7 @@ LOCKS is a name, or a prefix followed by `*`. A permission applies in the zone o
 
 Examples:
   tenure user add ci --allow 'lock deploy/*' --allow 'read *'
-  tenure user allow ci 'lock deploy/*' --max-locks 100   # allow it again to change its limits")]
+  tenure user allow ci 'lock deploy/*' --max-locks 100   # repeat a permission to change its limits")]
 pub(crate) enum UserCommand {
     /// List the users and their permissions.
     Ls(ViewArgs),
@@ -83,7 +84,7 @@ pub(crate) enum UserCommand {
         #[arg(long, value_name = "N")]
         rate: Option<String>,
     },
-    /// Take a permission from a user.
+    /// Remove a permission from a user.
     Disallow(RightArgs),
 }
 
@@ -218,8 +219,9 @@ async fn warn_if_unknown(of: &RightArgs) {
         && !print::list(&users["users"]).iter().any(has_key)
     {
         eprintln!(
-            "tenure: warning: there is no user {name}. Add it with `tenure user add {name}`, or undo a typing error with `tenure user rm {}`",
-            of.name
+            "tenure: warning: there is no user {name}. Add it with `tenure user add {}`, or undo a typing error with `tenure user rm {}`",
+            shell::word(name),
+            shell::word(&of.name)
         );
     }
 }
@@ -240,7 +242,7 @@ async fn new_key(
     };
     if added["old"] == true {
         eprintln!(
-            "tenure: this API key stops working when the old token key is dropped, because some servers still sign with that. \
+            "tenure: some servers still sign with the old token key, so this API key stops working when that key is dropped. \
              Create another one when `tenure doctor` asks for new API keys"
         );
     }

@@ -1,5 +1,5 @@
-//! Commands for a storage. `verify`: checks whether a grant holds. `gate`: checks that no later
-//! holder was here.
+//! Commands for a storage system. `verify` checks whether a grant is still valid, and `gate` that no
+//! higher fencing token was used.
 
 use crate::args::{Output, Service, ViewArgs, name, number, token};
 use crate::config::text;

@@ -4,13 +4,13 @@ use crate::args::Service;
 use crate::config::text;
 use crate::exit::{Code, Exit};
 use crate::reach::{self, EndpointAnswer};
-use crate::{access, lock_commands, login, print};
+use crate::{access, advice, lock_commands, login, print};
 use serde_json::Value;
 use std::fmt;
 use std::fs::File;
 use std::io::{self, Seek as _, Write as _};
 use std::time::Duration;
-use tenure_client::Servers;
+use tenure_client::{Servers, codes};
 use tenure_core::time::HostTime;
 use tenure_core::values::Address;
 use tenure_rt::net::Dialer;
@@ -39,7 +39,7 @@ pub(crate) fn in_zone(service: &Service, path: &str) -> String {
 pub(crate) async fn ask(service: &Service, ask: &Ask<'_>) -> Result<Value, Exit> {
     let until = clock::now().plus(service.patience());
     let addresses = addresses(service).await?;
-    let addresses = the_living(access::dialer(), &addresses, until).await;
+    let addresses = responsive_first(access::dialer(), &addresses, until).await;
     ask_first(access::dialer(), &addresses, until, ask).await
 }
 
@@ -92,7 +92,7 @@ pub(crate) async fn download(
         ..Ask::get(path)
     };
     let mut failures = Vec::new();
-    for http in the_living(access::dialer(), &addresses, until).await {
+    for http in responsive_first(access::dialer(), &addresses, until).await {
         match download_from(&http, &ask, to).await {
             Ok(Downloaded::File(written)) => return Ok(written),
             Ok(Downloaded::Problem(status @ (429 | 500..), body)) => {
@@ -100,7 +100,7 @@ pub(crate) async fn download(
             }
             Ok(Downloaded::Problem(404, _)) => {
                 failures.push(format!(
-                    "{http}: its version does not have this function: upgrade it"
+                    "{http}: this server is too old for the request: upgrade it"
                 ));
             }
             Ok(Downloaded::Problem(status, body)) => return Err(refused(status, &body)),
@@ -149,7 +149,7 @@ async fn in_time<T>(step: impl Future<Output = io::Result<T>>) -> io::Result<T> 
 pub(crate) async fn read_config(service: &Service, path: &str) -> Result<Value, Exit> {
     let until = clock::now().plus(service.patience());
     let addresses = addresses(service).await?;
-    let addresses = the_living(access::dialer(), &addresses, until).await;
+    let addresses = responsive_first(access::dialer(), &addresses, until).await;
     match ask_first(access::dialer(), &addresses, until, &Ask::get(path)).await {
         Err(exit) if exit.code == Code::NoService && access::is_root() => {
             let known = get_at(&addresses, STALE_PATIENCE, &format!("{path}?stale=true")).await;
@@ -163,11 +163,13 @@ pub(crate) async fn read_config(service: &Service, path: &str) -> Result<Value, 
 /// from the addresses that the user gave.
 pub(crate) async fn addresses(service: &Service) -> Result<Vec<String>, Exit> {
     let endpoints = service.endpoints();
-    let heard = reach::until_one_answers(&endpoints).await;
-    let given = heard.iter().filter(|one| one.is_http);
+    let answers = reach::until_one_answers(&endpoints).await;
+    let given = answers.iter().filter(|one| one.is_http);
     let given: Vec<String> = given.map(|one| one.endpoint.clone()).collect();
-    let mut answers = heard.iter();
-    let (told, balancer) = match answers.find_map(|one| Some((one, one.answer.as_ref().ok()?))) {
+    let first = answers
+        .iter()
+        .find_map(|one| Some((one, one.answer.as_ref().ok()?)));
+    let (own, balancer) = match first {
         Some((one, servers)) => (own_addresses(servers), of_balancer(service, one)),
         None if !given.is_empty() => return Ok(given),
         // A server may be starting, or slow.
@@ -182,7 +184,7 @@ pub(crate) async fn addresses(service: &Service) -> Result<Vec<String>, Exit> {
     let native = endpoints.iter().filter(|at| !given.contains(at));
     let usual = native.filter_map(|at| Address::parse(at).ok()?.below());
     let mut addresses: Vec<String> = Vec::new();
-    for address in told
+    for address in own
         .into_iter()
         .chain(balancer)
         .chain(usual.map(String::from))
@@ -225,24 +227,24 @@ pub(crate) fn of_balancer(service: &Service, one: &EndpointAnswer) -> Vec<String
 
 /// Sorts the servers that answer to the front. A process that hangs accepts connections but does
 /// not answer.
-pub(crate) async fn the_living(
+pub(crate) async fn responsive_first(
     dialer: &Dialer,
     addresses: &[String],
     until: HostTime,
 ) -> Vec<String> {
-    let (tell, mut told) = mpsc::channel(addresses.len().max(1));
+    let (sender, mut receiver) = mpsc::channel(addresses.len().max(1));
     for http in addresses.iter().cloned() {
-        let (tell, dialer) = (tell.clone(), dialer.clone());
+        let (sender, dialer) = (sender.clone(), dialer.clone());
         drop(spawn(async move {
             if ask_at(&dialer, &http, &Ask::get("/healthz")).await.is_ok() {
-                drop(tell.send(http).await);
+                drop(sender.send(http).await);
             }
         }));
     }
-    drop(tell);
+    drop(sender);
     let mut living = Vec::new();
     let mut patience = until.since(clock::now()) / 2;
-    while let Some(Some(http)) = clock::timeout(patience, told.recv()).await {
+    while let Some(Some(http)) = clock::timeout(patience, receiver.recv()).await {
         living.push(http);
         patience = LATE;
     }
@@ -296,7 +298,9 @@ async fn ask_first(
     }
     Err(match reason {
         Some(reason) => Exit::new(Code::NoService, reason).with_reason(),
-        None if silent.is_empty() => Exit::new(Code::NoService, "no server gives its HTTP address"),
+        None if silent.is_empty() => {
+            Exit::new(Code::NoService, "no server has reported its HTTP address")
+        }
         None => {
             let advice =
                 "if HTTP has another address, as at a load balancer, set TENURE_URLS to it";
@@ -321,10 +325,13 @@ fn in_doubt(http: &str, why: impl fmt::Display) -> Exit {
 
 fn refused(status: u16, problem: &Value) -> Exit {
     let [field, detail, code] = ["field", "detail", "code"].map(|name| text(&problem[name]));
-    let message = match detail.contains(field) {
+    let mut message = match detail.contains(field) {
         true => format!("{detail} ({code})"), // also without a field
         false => format!("{field}: {detail} ({code})"),
     };
+    if code == codes::UNKNOWN_ZONE.name {
+        message += &format!(": {}", advice::for_unknown_zone());
+    }
     match status {
         400 | 404 => Exit::usage(message),
         401 | 403 => Exit::new(Code::NotPermitted, message),
@@ -334,7 +341,7 @@ fn refused(status: u16, problem: &Value) -> Exit {
 
 #[cfg(test)]
 mod tests {
-    use super::{Ask, Code, ask_first, the_living};
+    use super::{Ask, Code, ask_first, responsive_first};
     use bytes::BytesMut;
     use std::net::{Ipv4Addr, SocketAddr, TcpListener};
     use std::time::Duration;
@@ -401,7 +408,10 @@ mod tests {
                 .map(|hung| hung.local_addr().expect("it listens").to_string());
             let addresses: Vec<String> = hung.chain([at.clone()]).collect();
             let until = clock::now().plus(Duration::from_secs(60));
-            (the_living(&Dialer::PLAIN, &addresses, until).await, at)
+            (
+                responsive_first(&Dialer::PLAIN, &addresses, until).await,
+                at,
+            )
         });
         let (sorted, living) = sorted.expect("there is a runtime");
         assert_eq!(sorted.first(), Some(&living));

@@ -38,7 +38,7 @@ pub(crate) fn remove(dir: &Path) {
         if let Err(error) = std::fs::remove_file(dir.join(name))
             && error.kind() != io::ErrorKind::NotFound
         {
-            tracing::warn!(%error, "the file {name} can't be removed, which is only needed while a cluster is created");
+            tracing::warn!(%error, "the file {name} can't be removed; it is only needed while a cluster is created");
         }
     }
 }

@@ -170,7 +170,7 @@ impl CertificateFolder {
     fn served_until(&self) -> String {
         self.given.ends().map_or_else(String::new, |ends| {
             let days = ends.saturating_sub(clock::since_1970()).as_secs() / 86_400;
-            format!(", and that of the server ends in {days} days")
+            format!(", and the server's certificate expires in {days} days")
         })
     }
 
@@ -189,7 +189,7 @@ impl CertificateFolder {
         if left.is_zero() {
             tracing::error!(%folder, "the certificate in tls.crt has expired: renew it");
         } else {
-            tracing::warn!(%folder, days, "the certificate in tls.crt ends soon: renew it");
+            tracing::warn!(%folder, days, "the certificate in tls.crt expires soon: renew it");
         }
     }
 }

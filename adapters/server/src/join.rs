@@ -120,7 +120,7 @@ pub(crate) async fn join(
             Ok(joined) if ours.is_some() || joined.token_key.is_some() => return Ok(joined),
             Ok(Joined { waits: false, .. }) => return Err(JoinError::NoKey),
             Ok(Joined { node, .. }) => {
-                format!("server {node} waits for approval: run tenure member approve {node}")
+                format!("server {node} waits for approval: run `tenure member approve {node}`")
             }
             Err(last) => last,
         };
@@ -151,7 +151,9 @@ pub fn invitation(path: &Path) -> Result<String, JoinError> {
         let secret = bare(&text);
         let what = match secret.is_empty() {
             true => "it is empty: write the output of `tenure member invite` into it",
-            false => "not an invitation: `tenure member invite` prints one, of 64 hex digits",
+            false => {
+                "not an invitation: `tenure member invite` prints one, which has 64 hex digits"
+            }
         };
         let invitation = Invitation::parse(secret).ok_or_else(|| io::Error::other(what))?;
         Ok(invitation.digits().to_owned())

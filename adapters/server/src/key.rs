@@ -42,12 +42,13 @@ pub enum TokenKeyError {
     /// The file is missing. Only an operator can know whether there is a copy.
     #[error(
         "token key {0} does not exist: put it back, or copy it from another server. Only for a new cluster, \
-         or if every copy is lost, create one with `tenure token-key {0}`: the tokens, API keys and ca.crt \
-         of another key do not work with it"
+         or if every copy is lost, create one with `tenure token-key {word}`: existing lock tokens, API keys and ca.crt \
+         do not work with a new key",
+        word = crate::shell::word(.0.display())
     )]
     Missing(PathBuf),
     /// The file has other content.
-    #[error("token key {0}: {1}. Put a whole one there, or copy it from another server")]
+    #[error("token key {0}: {1}. Restore the file, or copy it from another server")]
     Garbage(PathBuf, Wrong),
     /// Another step of the rotation is next. The text says what the file has, and what to do.
     #[error("token key {0} has {1}")]
@@ -315,10 +316,10 @@ impl RotationStep {
             | (Self::Drop, None) => Ok(now.clone()),
             (Self::Swap, None) => Err(wrong("one key: begin with --add")),
             (Self::Drop, Some((Second::New, _))) => Err(wrong(
-                "a new key that does not sign: the next step is --swap",
+                "a new key that is not used for signing yet: the next step is --swap",
             )),
             (Self::Add, Some((Second::Old, _))) => Err(wrong(
-                "an old key beside the one that signs: the next step is --drop",
+                "an old key in addition to the signing key: the next step is --drop",
             )),
         }
     }

@@ -22,6 +22,7 @@ mod rotation;
 mod security;
 mod server;
 pub mod settings;
+pub mod shell;
 mod web;
 
 pub use boot::check_data;

@@ -19,7 +19,7 @@ pub(crate) fn close_to_others(dir: &Path) {
         let path = dir.join(name);
         if let Err(error) = close_with_content(&path) {
             let path = path.display();
-            tracing::warn!(%error, "{path} can't be closed to other accounts: give it to the user that runs the server");
+            tracing::warn!(%error, "other accounts can't be denied access to {path}: make the user that runs the server its owner");
         }
     }
 }

@@ -148,7 +148,7 @@ impl Rotation {
             if let Some(theirs) = theirs.filter(|theirs| *theirs != ours) {
                 let restart = match is_related(&theirs, &ours) {
                     true => "",
-                    false => ", and restart that",
+                    false => ", and restart that server",
                 };
                 others_keys.push(format!(
                     "server {other} has another token key: copy the newer file to the other server{restart}"

@@ -409,8 +409,7 @@ impl SettingsFile {
         // Earlier versions accepted this name, and the clusters that have it must still start.
         let is_new = || beside(folder, "data", &self.data).is_ok_and(|data| !data.exists());
         if cluster.trim() != cluster && is_new() {
-            let message =
-                "`cluster` begins or ends with a space: without it, it would be another cluster";
+            let message = "`cluster` begins or ends with a space, which would make it the name of another cluster: remove the space";
             return Err(message.into());
         }
         let mut members = Vec::new();

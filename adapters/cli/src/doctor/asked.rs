@@ -103,20 +103,21 @@ pub(super) struct ReportedApiKey {
 }
 
 pub(super) async fn checks(service: &Service) -> Vec<Check> {
-    let heard = reach::ask_each(&service.endpoints()).await;
+    let answers = reach::ask_each(&service.endpoints()).await;
     // The first answer decides which cluster is checked.
-    let mut answers = heard.iter();
-    let first = answers.find_map(|one| Some((one.answer.as_ref().ok()?, one)));
+    let first = answers
+        .iter()
+        .find_map(|one| Some((one.answer.as_ref().ok()?, one)));
     let Some((known, one)) = first else {
-        return heard.iter().filter_map(silent).collect();
+        return answers.iter().filter_map(silent).collect();
     };
     let (cluster, balancer) = (one.cluster, web::of_balancer(service, one));
     let found = match ask(service, cluster, &web::own_addresses(known), &balancer).await {
         Ok(found) => found,
         Err(exit) => return vec![unchecked(exit)],
     };
-    let mut problems = other_clusters((cluster, known), &heard);
-    problems.extend(unreachable(service, &heard, known, &found.servers).await);
+    let mut problems = other_clusters((cluster, known), &answers);
+    problems.extend(unreachable(service, &answers, known, &found.servers).await);
     problems.extend(without_keys(&found.servers).await);
     let answer = Check::good(GROUP, "the servers answer at the configured endpoints");
     [judge(&found), answer.unless(problems)].concat()
@@ -173,7 +174,7 @@ async fn without_keys(servers: &ClusterState) -> Vec<Check> {
 /// The endpoints, and the data directory of `--root`, that belong to another cluster than `checked`.
 fn other_clusters(
     (checked, known): (Option<ClusterId>, &Servers),
-    heard: &[EndpointAnswer],
+    answers: &[EndpointAnswer],
 ) -> Vec<Check> {
     let conflict = |what: &str, cluster: Option<ClusterId>, fix: &str| {
         let (checked, other) = checked.zip(cluster).filter(|(one, other)| one != other)?;
@@ -200,7 +201,7 @@ fn other_clusters(
         let check = Check::wrong(GROUP, what).cause(why).fix(remove);
         (!listed.any(|server| is_known(&server.http))).then_some(check)
     };
-    let endpoints = heard.iter();
+    let endpoints = answers.iter();
     let endpoints = endpoints
         .filter_map(|one| conflict(&one.endpoint, one.cluster, remove).or_else(|| namesake(one)));
     let root = conflict(
@@ -212,10 +213,10 @@ fn other_clusters(
 }
 
 /// The result for an endpoint without an answer, if no other endpoint answers either.
-fn silent(heard: &EndpointAnswer) -> Option<Check> {
-    let error = heard.answer.as_ref().err()?;
+fn silent(one: &EndpointAnswer) -> Option<Check> {
+    let error = one.answer.as_ref().err()?;
     Some(
-        Check::wrong(GROUP, format!("no server answers at {}", heard.endpoint))
+        Check::wrong(GROUP, format!("no server answers at {}", one.endpoint))
             .cause(error)
             .fix("start it, or set --endpoints (TENURE_ENDPOINTS) to the address of a server"),
     )
@@ -231,19 +232,22 @@ async fn ask(
     let mut addresses = [own, balancer].concat();
     if !balancer.is_empty() {
         let until = clock::now().plus(2 * PATIENCE);
-        addresses = web::the_living(access::dialer(), &addresses, until).await;
+        addresses = web::responsive_first(access::dialer(), &addresses, until).await;
     }
     let before = clock::now();
     let servers = ClusterState::ask_in(cluster, &addresses).await?;
     let took = clock::now().since(before);
-    addresses.retain(|http| servers.down().all(|(server, _)| server.http != *http));
+    addresses.retain(|http| {
+        let mut there = servers.servers.iter().filter(|it| it.http == *http);
+        there.clone().next().is_none() || there.any(|it| it.status.is_some())
+    });
     // Without a majority no server answers these queries. That is worse than any problem that they
     // could show.
     let [config, locks, users] = match servers.leader() {
         Some(_) => [
-            told(&addresses, "/v1/config").await,
-            told(&addresses, &web::in_zone(service, MOST_WAIT)).await,
-            told(&addresses, "/v1/users").await,
+            first_answer(&addresses, "/v1/config").await,
+            first_answer(&addresses, &web::in_zone(service, MOST_WAIT)).await,
+            first_answer(&addresses, "/v1/users").await,
         ],
         None => [Value::Null, Value::Null, Value::Null],
     };
@@ -261,7 +265,7 @@ async fn ask(
 }
 
 /// The first answer of a server. Null if none answers.
-async fn told(addresses: &[String], path: &str) -> Value {
+async fn first_answer(addresses: &[String], path: &str) -> Value {
     web::get_at(addresses, PATIENCE, path)
         .await
         .unwrap_or_default()
@@ -287,7 +291,7 @@ async fn moved(servers: &ClusterState, config: &ReportedConfig) -> Vec<(u64, Str
 /// The endpoints without an answer, unless the check of their server has reported that.
 async fn unreachable(
     service: &Service,
-    heard: &[EndpointAnswer],
+    answers: &[EndpointAnswer],
     known: &Servers,
     servers: &ClusterState,
 ) -> Vec<Check> {
@@ -297,7 +301,7 @@ async fn unreachable(
     }
     let is_default = service.endpoints().join(",") == DEFAULT_ENDPOINTS;
     let mut checks = Vec::new();
-    for one in heard.iter().filter(|one| one.answer.is_err()) {
+    for one in answers.iter().filter(|one| one.answer.is_err()) {
         let at = addresses(&one.endpoint).await;
         // A name that does not resolve can only be compared as text.
         let member = members.iter().find(|(member, own)| {

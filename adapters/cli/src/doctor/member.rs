@@ -12,7 +12,7 @@ use std::path::Path;
 use tenure_core::values::Address;
 use tenure_rt::descriptors;
 use tenure_rt::net::resolve_all;
-use tenure_server::{ClusterSource, JoinCredential, Settings, TokenKey, key};
+use tenure_server::{ClusterSource, JoinCredential, Settings, TokenKey, key, shell};
 
 mod data;
 
@@ -75,14 +75,14 @@ fn token_key(at: &TokenKey, data: &Path) -> Check {
         Err(error) => {
             return Check::wrong(group, "there is no valid token key")
                 .cause(error.to_string())
-                .fix("copy it from another member; for a new cluster create one with `tenure token-key FILE`");
+                .fix(format!("copy it from another member; for a new cluster, create one with `tenure token-key {}`", shell::word(&name)));
         }
     };
     let is_weak = |key: [u8; 32]| key.iter().all(|byte| *byte == key[0]);
     if key.each().any(|one| is_weak(one.token_key())) {
         return Check::wrong(group, format!("{name} does not contain a random key"))
             .cause("all of its bytes are the same, so the tokens of all locks can be forged")
-            .fix("create one with `tenure token-key FILE`, and copy it to all servers");
+            .fix(format!("delete it, create a new one with `tenure token-key {}`, and copy that to all servers", shell::word(&name)));
     }
     let mode = fs::metadata(path).map_or(0, |file| file.permissions().mode() & 0o777);
     // The packages and Kubernetes give the file to root, and let the server's group read it.
@@ -93,7 +93,8 @@ fn token_key(at: &TokenKey, data: &Path) -> Check {
     Check::wrong(group, what)
         .cause("a user who reads it can forge the tokens of all locks")
         .fix(format!(
-            "chmod g-wx,o= {name}; if another user may have read it, create a new one for all servers"
+            "run `chmod g-wx,o= {}`; if another user may have read the key, create a new one for all servers",
+            shell::word(&name)
         ))
 }
 
@@ -155,11 +156,11 @@ fn way_out(error: &io::Error) -> &'static str {
     match error.kind() {
         ErrorKind::AddrInUse => {
             "stop the program that listens there (ss -ltnp), or set another address in the files of all members; \
-             if this server is already running, check it with `tenure doctor` without --config"
+             if this server is already running, check it with --root instead of --config"
         }
         ErrorKind::AddrNotAvailable => "set an address of this machine (`ip address` lists them)",
         ErrorKind::PermissionDenied => {
-            "set a port from 1024 on: the lower ones are reserved for the system"
+            "use port 1024 or higher: lower ports are reserved for the system"
         }
         _ => "set HOST:PORT, with a host name that this machine can resolve",
     }
@@ -179,7 +180,7 @@ fn files(allowed: usize) -> Option<Check> {
     (allowed < FILES_MIN).then(|| {
         let what = format!("only {allowed} files and connections may be open at once");
         Check::warning("files", what)
-            .cause("each client needs one, and the server itself some hundred")
+            .cause("each client needs one, and the server itself needs a few hundred")
             .fix("raise the limit (systemd: LimitNOFILE=65536, shell: `ulimit -Hn`)")
     })
 }

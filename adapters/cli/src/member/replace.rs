@@ -1,6 +1,5 @@
 //! `member replace ID` without addresses: removes a server that is down, and invites its successor.
 
-use super::is_up;
 use crate::access;
 use crate::args::Edit;
 use crate::cluster::ClusterState;
@@ -22,7 +21,7 @@ pub(super) async fn by_invitation(id: u64, edit: &Edit) -> Result<(), Exit> {
         ))
     })?;
     let servers = ClusterState::ask(&web::addresses(service).await?).await?;
-    if is_up(&servers, id) {
+    if servers.is_up(id) {
         return Err(Exit::refused(format!(
             "server {id} is running. Stop it first; or add the new server with `tenure member invite`, and then run `tenure member remove {id}`"
         )));
@@ -53,7 +52,7 @@ pub(super) async fn by_invitation(id: u64, edit: &Edit) -> Result<(), Exit> {
         return Err(refusal);
     }
     let stay = members.iter().filter(|member| member["id"] != id);
-    let stay = stay.filter(|it| it["id"].as_u64().is_some_and(|id| is_up(&servers, id)));
+    let stay = stay.filter(|it| it["id"].as_u64().is_some_and(|id| servers.is_up(id)));
     print::line(join_command(secret, &stay.collect::<Vec<_>>()))?;
     eprintln!(
         "tenure: server {id} is removed. Run this line on the new machine within an hour, with an empty DIR and its own HOST. \

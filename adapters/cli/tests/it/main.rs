@@ -1,6 +1,8 @@
 //! Tests of the program as a process on this machine.
 
+mod advice;
 mod at_least;
+mod balancer;
 mod bench;
 mod claims;
 mod explained;

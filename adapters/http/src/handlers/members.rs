@@ -180,7 +180,7 @@ fn no_open_invitation(shared: &Shared, hash: Option<[u8; 32]>) -> Problem {
     };
     let node = observer.node;
     Problem::not_found(format!(
-        "server {node} has used this invitation, and can use it again until it expires. To end that, run tenure member remove {node}"
+        "server {node} has used this invitation, and can use it again until it expires. To prevent that, run `tenure member remove {node}`"
     ))
 }
 
@@ -260,7 +260,8 @@ fn check_admitted(shared: &Shared, used: UsedInvite, now: ClusterTime) -> Result
         return Err(Problem::invitation_over());
     }
     if shared.awaits_approval(node) {
-        let detail = format!("server {node} waits for approval: run tenure member approve {node}");
+        let detail =
+            format!("server {node} waits for approval: run `tenure member approve {node}`");
         return Err(Problem::new(codes::NOT_READY, detail));
     }
     Ok(())
@@ -380,7 +381,7 @@ fn check_invited(
     match shared.invites().iter().find(|it| it.secret_hash == *hash) {
         Some(invite) if invite.until > now => Ok(invite.until),
         None if shared.end_of_past_invite(hash).is_none() => {
-            let detail = "there is no invitation with this secret, or it is too old";
+            let detail = "there is no invitation with this secret, or it has expired";
             Err(Problem::of_field(codes::NOT_INVITED, "secret", detail))
         }
         Some(_) | None => Err(Problem::invitation_over()),

@@ -32,8 +32,8 @@ impl Backup {
     /// What it means that the backup is dated after `now`, and what to do.
     pub(super) fn later_than(&self, now: Duration) -> String {
         format!(
-            "this machine's clock is earlier than the backup ({} and {}), which prevents a restore: fences \
-             could repeat. Set the clock that is wrong. If that is the server's, also run `tenure snapshot \
+            "this machine's clock is earlier than the backup ({} and {}), which prevents a restore: fencing \
+             tokens could repeat. Correct the clock that is wrong. If that is the server's clock, also run `tenure snapshot \
              set-age FILE TIME`, with at least the true age of the backup, such as 48h",
             date(now),
             self.taken()
@@ -62,7 +62,7 @@ impl Backup {
             format!(
                 "Every change after index {slot} is lost: grants, releases, values, gates, items, and changes of users."
             ),
-            "A client may rely on a lock of the old cluster until its ttl ends, and on a static lock for ever."
+            "A client may rely on a lock of the old cluster until its ttl expires, and on a static lock indefinitely."
                 .to_owned(),
             format!(
                 "All sessions end with their locks ({sessions}), and all waiting claims ({waiting}). An item that a session had taken loses an attempt."

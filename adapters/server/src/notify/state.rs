@@ -52,8 +52,8 @@ impl State {
         match (&self.checked, self.stage) {
             (Some(checked), _) => checked.as_ref().err().map(String::as_str),
             (None, Stage::Starts | Stage::Founds) => Some("this server starts"),
-            (None, Stage::Reads) => Some("this server reads its data"),
-            (None, Stage::Runs) => Some("this server looks for a leader"),
+            (None, Stage::Reads) => Some("this server is reading its data"),
+            (None, Stage::Runs) => Some("this server is looking for a leader"),
             (None, Stage::Stops) => Some("this server stops"),
         }
     }

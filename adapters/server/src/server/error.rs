@@ -24,7 +24,7 @@ pub enum StartError {
     Key(#[from] TokenKeyError),
     /// The other servers have gone on with the rotation of the token key.
     #[error(
-        "token key {0} is older than that of the other servers: copy their newest file there, and start again"
+        "token key {0} is older than that of the other servers: copy their newest file to this server, and start it again"
     )]
     OldKey(PathBuf),
     /// An address is in use, or does not belong to this machine.
@@ -39,7 +39,7 @@ pub enum StartError {
     },
     /// Some of its addresses are loopback, and some are not.
     #[error(
-        "some addresses of this server are loopback, and others are not: use either for all three ports, since TLS is on for all of them or for none"
+        "some addresses of this server are loopback, and others are not: use the same kind for all three ports, because TLS is on for all of them or for none"
     )]
     Mixed,
     /// The certificates that an operator provided cannot be used.
@@ -67,7 +67,8 @@ pub enum StartError {
     RestoreOver(PathBuf),
     /// The server was to restore a backup, but has no token key.
     #[error(
-        "a backup has no token key: make the data directory, and copy that of the old cluster to {0}. If it is lost, make a new one with `tenure token-key {0}`"
+        "a backup has no token key: create the data directory, and copy the old cluster's key to {0}. If that key is lost, create a new one with `tenure token-key {word}`",
+        word = crate::shell::word(.0.display())
     )]
     RestoreKey(PathBuf),
     /// The backup can't be restored.
@@ -118,7 +119,7 @@ pub enum StartError {
 fn way_back(error: &DiskError) -> &'static str {
     match error {
         DiskError::FileDamaged(path) if path.ends_with(bootstrap_file::NAME) => {
-            ". If a member serves, replace this server: `tenure member replace`. Otherwise stop all, empty \
+            ". If the cluster is running, replace this server: `tenure member replace`. Otherwise stop all servers, empty \
              their data directories, and start them again"
         }
         // The data is whole, and the error asks for a newer program.
@@ -127,8 +128,8 @@ fn way_back(error: &DiskError) -> &'static str {
             SuperblockError::Version { .. } | SuperblockError::Level { .. },
         ) => "",
         error if error.is_damage() => {
-            ". If a majority of the servers runs, replace this one: `tenure member replace`. Otherwise save \
-             what a server has left with `tenure snapshot save FILE --data DIR`, and restore that or an \
+            ". If a majority of the servers runs, replace this one: `tenure member replace`. Otherwise back up \
+             the data of a remaining server with `tenure snapshot save FILE --data DIR`, and restore that or an \
              earlier backup with `tenure serve --restore FILE`"
         }
         _ => "",

@@ -15,7 +15,7 @@ fn disk((id, status): (u64, &ReportedStatus)) -> Option<Check> {
     let what = |state: &str| format!("the disk of server {id} is {state}");
     let check = if status.disk.full {
         Check::wrong("disks", what(&format!("full: {free_mb} MiB free")))
-            .cause("it refuses new locks and sessions; renewals and releases go on")
+            .cause("it refuses new locks and sessions; renewals and releases still work")
             .fix("free space on its volume, but remove nothing in its data directory; no restart is needed")
     } else if status.disk.free_bytes < FREE_BYTES_MIN {
         Check::warning("disks", what(&format!("nearly full: {free_mb} MiB free")))

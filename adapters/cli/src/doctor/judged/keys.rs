@@ -35,8 +35,8 @@ pub(super) fn judge(servers: &ClusterState) -> Vec<Check> {
         )];
     }
     let what = "the token key is being rotated: all servers accept the new key";
-    let why = "the old key signs, and still gives full access";
-    let fix = "tenure token-key --swap FILE, and copy the file to every server";
+    let why = "the old key is still used for signing, and gives full access";
+    let fix = "run `tenure token-key --swap FILE`, and copy the file to every server";
     vec![Check::warning(GROUP, what).cause(why).fix(fix)]
 }
 
@@ -56,7 +56,7 @@ fn steps(status: &ReportedStatus) -> Option<[String; 4]> {
 fn lacks(id: u64, has_it: u64) -> Check {
     let what = format!("server {id} lacks the newest token key file");
     let why = format!("server {has_it} is at a later step of the rotation");
-    let fix = format!("copy the file of server {has_it} there, and wait 20 seconds");
+    let fix = format!("copy the file from server {has_it} to server {id}, and wait 20 seconds");
     Check::wrong(GROUP, what).cause(why).fix(fix)
 }
 
@@ -65,14 +65,14 @@ fn lacks(id: u64, has_it: u64) -> Check {
 fn signs(older: Option<Vec<u64>>) -> Check {
     let older = older.and_then(|counts| counts.into_iter().max());
     let why = match older {
-        None => "some servers do not know yet that all sign with it".to_owned(),
+        None => "some servers do not know yet that all servers sign with the new key".to_owned(),
         Some(0) => "no lock or session needs the old key, which still gives full access".to_owned(),
         Some(count) => format!("locks and sessions that need the old key: {count}"),
     };
     let act = match older {
         None => "wait 20 seconds",
         Some(_) => {
-            "give users with old API keys new ones (tenure user ls), then tenure token-key --drop FILE"
+            "give users with old API keys new ones (`tenure user ls` marks the old keys), and then run `tenure token-key --drop FILE`"
         }
     };
     let what = "the token key is being rotated: all servers sign with the new key";
@@ -89,8 +89,8 @@ fn others(servers: &ClusterState) -> Vec<Check> {
     }
     let check = |id| {
         Check::wrong(GROUP, format!("server {id} has another token key"))
-            .cause("one server refuses the tokens that another one gave out")
-            .fix("copy the token_key file of the others there")
+            .cause("one server refuses the tokens that another one issued")
+            .fix("copy the token_key file of the other servers to this one")
     };
     groups.into_iter().flatten().map(check).collect()
 }

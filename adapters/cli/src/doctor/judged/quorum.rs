@@ -47,7 +47,7 @@ fn majority(found: &ClusterFindings) -> Check {
     let voters = found.servers.servers.iter().filter(votes);
     let all = voters.clone().count();
     let up = voters.filter(|server| server.status.is_some()).count();
-    let (needed, heard) = (all / 2 + 1, found.servers.up().count());
+    let (needed, answering) = (all / 2 + 1, found.servers.up().count());
     if up < needed {
         let what = format!("{up} of {all} voters answer, and {needed} are needed");
         return Check::wrong(GROUP, what)
@@ -56,10 +56,10 @@ fn majority(found: &ClusterFindings) -> Check {
     }
     if found.lacks_members() {
         let wanted = found.config.members_min;
-        let what = format!("{heard} servers answer, and new locks need {wanted}");
+        let what = format!("{answering} servers answer, and new locks need {wanted}");
         return Check::wrong(GROUP, what)
             .cause("the setting members_min requires them; renewals and releases still work")
-            .fix("start the servers that are down, or run tenure config set members_min=0");
+            .fix("start the servers that are down, or run `tenure config set members_min=0`");
     }
     let spare = match up - needed {
         0 => "no".to_owned(),

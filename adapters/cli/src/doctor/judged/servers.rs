@@ -21,7 +21,7 @@ pub(super) fn judge(found: &ClusterFindings) -> Vec<Check> {
     checks.extend(found.joining().map(joining));
     for server in &servers.servers {
         if let Some(status) = &server.status {
-            checks.extend(problems(found, server, status));
+            checks.extend(problems(found, server.id, status));
             checks.extend(faults(server.id, status));
         }
     }
@@ -51,6 +51,10 @@ fn silent((server, error): (&ReportedServer, &str)) -> Check {
     } else if error_has(&["another cluster"]) {
         down("a server of another cluster listens there").fix(format!(
             "if that cluster was restored from this one, stop this one. Otherwise correct the address: {set_http}"
+        ))
+    } else if error_has(&["answers at its address"]) {
+        down("another member listens there").fix(format!(
+            "if that member has replaced it: tenure member remove {id}. Otherwise correct the address: {set_http}"
         ))
     } else if error_has(&["no HTTP"]) {
         down("another program listens there").fix(format!("correct the address: {set_http}"))
@@ -96,7 +100,7 @@ fn rounds(servers: &ClusterState) -> Vec<Check> {
     let too_long = all().filter(|(_, ms)| ms / 1000.0 >= ELECTION_TIMEOUT.as_secs_f64());
     let too_long = too_long.map(|(id, ms)| {
         Check::warning(GROUP, format!("server {id} answered nothing for {ms:.0} ms in the last two minutes"))
-            .cause("one round of its loop took that long, which causes an election if it leads")
+            .cause("one iteration of its main loop took that long; on the leader, this causes an election")
             .fix("check that its machine has a free core, does not swap, and has no CPU limit that throttles it")
     });
     let good = format!("the longest recent round of a server took {longest:.1} ms");
@@ -113,26 +117,14 @@ fn joining(id: u64) -> Check {
     let what = format!("server {id} waits for an operator's approval");
     Check::warning(GROUP, what)
         .cause("its invitation requires it (approve=true); until then the other servers do not connect to it")
-        .fix(format!("tenure member approve {id}; if you do not know this server, tenure member remove {id}"))
+        .fix(format!("run `tenure member approve {id}`, or `tenure member remove {id}` if you do not know this server"))
 }
 
 /// The problems of a server that answers.
-fn problems(
-    found: &ClusterFindings,
-    ReportedServer { id, http, .. }: &ReportedServer,
-    status: &ReportedStatus,
-) -> Vec<Check> {
+fn problems(found: &ClusterFindings, id: u64, status: &ReportedStatus) -> Vec<Check> {
     let mut checks = Vec::new();
-    let other = status.id;
-    if other != *id && other != 0 {
-        let what = format!("server {other} answers at the address of server {id}");
-        let why =
-            format!("the shared configuration has a wrong HTTP address for server {id}: {http}");
-        let fix = format!("tenure member set {id} http=HOST:PORT");
-        checks.push(Check::wrong(GROUP, what).cause(why).fix(fix));
-    }
     let mut members = found.config.members.iter();
-    let drains = members.any(|member| member.id == *id && member.drains);
+    let drains = members.any(|member| member.id == id && member.drains);
     // Other checks report these causes.
     let is_known = status.disk.full || found.lacks_members() || drains;
     if let Some(why) = status.refuses.as_ref().filter(|_| !is_known) {
@@ -148,7 +140,7 @@ fn problems(
     }
     if let Some(remaining_ms) = status.certificate_remaining_ms {
         let days = remaining_ms / (24 * 3_600_000);
-        let what = format!("the certificate of server {id} ends in {days} days");
+        let what = format!("the certificate of server {id} expires in {days} days");
         let why = "browsers and other clients that check it will refuse the server";
         let fix = "renew tls.crt and tls.key in the folder that `tls` names in the server's configuration";
         checks.push(Check::warning(GROUP, what).cause(why).fix(fix));
@@ -165,14 +157,14 @@ fn faults(id: u64, status: &ReportedStatus) -> Vec<Check> {
         fault(
             status.faults.clock,
             "found a wrong clock",
-            "leases count by the clocks of a majority: wrong ones can make them last longer",
+            "leases are timed by the clocks of a majority, so wrong clocks can make them last longer",
             "its log names the server with that clock: check the clock and the load of that machine",
         ),
         fault(
             status.faults.lost_data,
             "found that another server lost data that it had acknowledged",
             "an older state of its disk was restored, or the disk drops synced data",
-            "its log names that server: stop it, and run tenure member replace ID",
+            "its log names that server: stop it, and run `tenure member replace ID`",
         ),
         fault(
             status.faults.snapshot,

@@ -5,6 +5,7 @@ use crate::cluster::ClusterState;
 use crate::doctor::asked::{ReportedLock, ReportedMember, ReportedUser, ReportedZone};
 use crate::print::{at_most, millis, time};
 use tenure_core::values::{Address, quoted};
+use tenure_server::shell;
 
 const GROUP: &str = "configuration";
 /// The largest clock difference without a warning. A larger one misleads people who compare the
@@ -54,8 +55,8 @@ fn addresses(member: &ReportedMember) -> impl Iterator<Item = Check> {
         ("client", &member.client),
         ("http", &member.http),
     ];
-    let told = all.into_iter().filter(|(_, address)| !address.is_empty());
-    told.filter_map(move |(kind, address)| {
+    let stored = all.into_iter().filter(|(_, address)| !address.is_empty());
+    stored.filter_map(move |(kind, address)| {
         let error = Address::parse(address).err()?.to_string();
         let what = format!("the {kind} address of server {id} is invalid: {address:?}");
         let fix = format!("tenure member set {id} {kind}=HOST:PORT");
@@ -111,7 +112,7 @@ fn quota(name: &str, kind: &str, used: u64, max: Option<u64>) -> Option<Check> {
     };
     let what = format!("the quota of zone {name} {left}: {used} of {max} {kind}");
     let fix = format!(
-        "check which clients use it (tenure ls --zone {name}, tenure sessions --zone {name}), or raise it: \
+        "check which clients use it (`tenure ls --zone {name}`, `tenure sessions --zone {name}`), or raise it: \
          tenure zone {name} {kind}=N"
     );
     let check = Check::new(state, "zones", what);
@@ -130,10 +131,11 @@ fn stuck(lock: &ReportedLock) -> Option<Check> {
     let (name, waiting, fence) = (&lock.lock, lock.waiting, holder.fence);
     let (holder_name, since) = (&holder.holder, time(holder.held_ms));
     is_stuck.then(|| {
+        let word = shell::word(name);
         let what = format!("{waiting} clients wait for {name}, which {holder_name} has held for {since}");
         Check::warning("locks", what)
-            .cause("it has no ttl: if its holder is dead, the lock never ends")
-            .fix(format!("check whether the holder still runs; if not: tenure force-unlock {name} --fence {fence} --reason …"))
+            .cause("it has no ttl: if its holder is dead, the lock is never released")
+            .fix(format!("check whether the holder still runs; if not: tenure force-unlock {word} --fence {fence} --reason 'the holder is gone'"))
     })
 }
 
@@ -144,16 +146,17 @@ fn api_keys(users: &[ReportedUser]) -> Vec<Check> {
     for ReportedUser { user, api_keys } in users {
         let ending = api_keys.iter().filter(|key| key.ends_soon);
         for key in ending {
-            let what = format!("an API key of {user} ends in {}", days(key.remaining_ms));
+            let what = format!("an API key of {user} expires in {}", days(key.remaining_ms));
             let user = quoted(user);
-            let why = "then the servers refuse the clients that use it";
-            let fix = format!("tenure user key {user}, and give the new key to those clients");
+            let why = "after that, the servers refuse the clients that use it";
+            let fix =
+                format!("run `tenure user key {user}`, and give the new key to those clients");
             checks.push(Check::warning("users", what).cause(why).fix(fix));
         }
     }
     let mut keys = users.iter().flat_map(|user| &user.api_keys);
     if checks.is_empty() && keys.any(|key| key.remaining_ms > 0) {
-        checks.push(Check::good("users", "no API key ends soon"));
+        checks.push(Check::good("users", "no API key expires soon"));
     }
     checks
 }
@@ -189,7 +192,8 @@ pub(super) fn clocks(found: &ClusterFindings) -> Option<Check> {
     } else {
         format!("server {late} is {apart} behind the others")
     };
-    let why = "no lock ends early because of this, but the times in their logs can't be compared";
+    let why =
+        "no lock expires early because of this, but the times in their logs can't be compared";
     let fix = "check chrony or ntpd on that machine: `chronyc tracking`, `timedatectl`";
     Some(Check::warning("clocks", what).cause(why).fix(fix))
 }

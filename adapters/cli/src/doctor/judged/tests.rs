@@ -37,11 +37,13 @@ fn holder(held_ms: u64, remaining_ms: Option<u64>) -> Value {
     json!({ "holder": "cron", "fence": 17, "held_ms": held_ms, "remaining_ms": remaining_ms })
 }
 
-fn checks(told: &Value) -> Vec<Check> {
-    let of = |name: &str| told[name].clone();
+fn checks(reports: &Value) -> Vec<Check> {
+    let of = |name: &str| reports[name].clone();
     let servers = json!({ "servers": of("servers") });
     judge(&ClusterFindings {
-        servers: serde_json::from_value(servers).expect("they are servers"),
+        servers: ClusterState::merged(vec![
+            serde_json::from_value(servers).expect("they are servers"),
+        ]),
         took: Duration::from_millis(20),
         config: serde_json::from_value(of("config")).expect("it is one"),
         locks: serde_json::from_value(of("locks")).expect("they are locks"),
@@ -51,8 +53,8 @@ fn checks(told: &Value) -> Vec<Check> {
 }
 
 /// The results without those that report no problem.
-fn found(told: &Value) -> Vec<Check> {
-    let checks = checks(told).into_iter();
+fn found(reports: &Value) -> Vec<Check> {
+    let checks = checks(reports).into_iter();
     checks
         .filter(|check| check.state != Severity::Good)
         .collect()
@@ -99,7 +101,7 @@ fn faults() -> Vec<Fault> {
         ("/servers/1", down("failed to lookup address information"), Wrong, "server 2 does not answer", "can't be resolved", "member set 2 http="),
         ("/servers/1", down("the answer is no HTTP with JSON in it"), Wrong, "server 2 does not answer", "another program", "member set 2 http="),
         ("/servers/1", down("503 it waits for server 3"), Wrong, "server 2 does not answer", "it waits for server 3", "log"),
-        ("/servers/2/status/id", json!(1), Wrong, "server 1 answers at the address of server 3", "h3:7600", "member set 3 http="),
+        ("/servers/2/status/id", json!(1), Wrong, "server 3 does not answer", "h3:7600: server 1 answers at its address", "member remove 3"),
         ("/servers/2/status/version", json!("0.2.0"), Warning, "the servers run different versions", "0.2.0 (level 3): server 3", "finish the upgrade"),
         ("/servers/2/status/program_level", json!(null), Warning, "the servers run different versions", "0.1.0: server 3", "finish the upgrade"),
         ("/servers/2/status/level", json!(2), Warning, "the cluster still uses level 2", "all members", "upgrade the other members"),
@@ -109,7 +111,7 @@ fn faults() -> Vec<Fault> {
         ("/config/members/2", asks, Warning, "server 3 waits for an operator's approval", "invitation", "member approve 3"),
         ("/servers/1/status/refuses", json!("it is about to stop"), Wrong, "server 2 grants no new locks", "about to stop", "log"),
         ("/servers/1/status/connections_max", json!(300), Warning, "server 2 accepts only 300 connections", "open files", "LimitNOFILE"),
-        ("/servers/1/status/certificate_remaining_ms", json!(950_400_000), Warning, "the certificate of server 2 ends in 11 days", "refuse", "renew tls.crt"),
+        ("/servers/1/status/certificate_remaining_ms", json!(950_400_000), Warning, "the certificate of server 2 expires in 11 days", "refuse", "renew tls.crt"),
         ("/servers/1/status/faults", json!({ "clock": 2 }), Warning, "server 2 found a wrong clock, 2 times", "leases", "clock"),
         ("/servers/1/status/faults", json!({ "lost_data": 1 }), Warning, "server 2 found that another server lost data", "older state", "member replace"),
         ("/servers/1/status/faults", json!({ "snapshot": 1 }), Warning, "server 2 failed to store a snapshot", "disk", "log"),
@@ -127,7 +129,7 @@ fn faults() -> Vec<Fault> {
         (full, used(1_000), Wrong, "the quota of zone default is used up: 1000 of 1000 locks", "refused", "zone default locks=N"),
         (full, used(900), Warning, "the quota of zone default is nearly used up: 900 of 1000 locks", "refused", "ls --zone default"),
         ("/locks/0/holders/0", holder(7_200_000, None), Warning, "2 clients wait for a, which cron has held for 2 h", "no ttl", "force-unlock a --fence 17"),
-        ("/users/0/api_keys/0", json!({ "remaining_ms": 950_400_000, "ends_soon": true }), Warning, "an API key of ci ends in 11 days", "servers refuse", "tenure user key 'ci'"),
+        ("/users/0/api_keys/0", json!({ "remaining_ms": 950_400_000, "ends_soon": true }), Warning, "an API key of ci expires in 11 days", "servers refuse", "tenure user key 'ci'"),
         ("/servers/1/status/clock_ms", json!(1_000_003_021_u64), Warning, "server 2 is 3 s ahead of the others", "logs", "chrony"),
         ("/servers/1/status/clock_ms", json!(999_997_000), Warning, "server 2 is 2 s behind the others", "logs", "chrony"),
         ("/servers/1/status/disk/full", json!(true), Wrong, "the disk of server 2 is full", "refuses new locks", "free space"),
@@ -140,15 +142,15 @@ fn faults() -> Vec<Fault> {
 #[test]
 fn each_fault_is_named_with_its_cause_and_what_to_do() {
     for (place, value, state, what, why, act) in faults() {
-        let mut told = well();
-        match told.pointer_mut(place) {
+        let mut reports = well();
+        match reports.pointer_mut(place) {
             Some(known) => *known = value,
             None => {
                 let (place, field) = place.rsplit_once('/').expect("it is in something");
-                told.pointer_mut(place).expect("it is there")[field] = value;
+                reports.pointer_mut(place).expect("it is there")[field] = value;
             }
         }
-        let found = found(&told);
+        let found = found(&reports);
         let first = found.first().unwrap_or_else(|| panic!("nothing: {what}"));
         assert_eq!(first.state, state, "{first:?}");
         assert!(first.what.starts_with(what), "{what}: {first:?}");
@@ -157,26 +159,39 @@ fn each_fault_is_named_with_its_cause_and_what_to_do() {
     }
 }
 
+/// Any user chooses the name of a lock, and an operator pastes the command.
+#[test]
+fn the_name_of_a_stuck_lock_is_one_word_of_the_advised_command() {
+    let mut reports = well();
+    reports["locks"][0]["lock"] = json!("a; $(b)");
+    reports["locks"][0]["holders"][0] = holder(7_200_000, None);
+    let advice = &found(&reports)[0].act;
+    assert!(advice.contains("unlock 'a; $(b)' --fence 17"), "{advice}");
+}
+
 /// The server that waits for approval hears no other server, so it knows no leader.
 #[test]
 fn a_server_that_waits_for_approval_is_no_network_fault() {
-    let mut told = well();
-    told["config"]["members"][2]["next"] = json!({ "ask": "voter" });
-    told["servers"][2]["status"]["leader"] = Value::Null;
-    let found: Vec<String> = found(&told).into_iter().map(|check| check.what).collect();
+    let mut reports = well();
+    reports["config"]["members"][2]["next"] = json!({ "ask": "voter" });
+    reports["servers"][2]["status"]["leader"] = Value::Null;
+    let found: Vec<String> = found(&reports)
+        .into_iter()
+        .map(|check| check.what)
+        .collect();
     assert_eq!(found, ["server 3 waits for an operator's approval"]);
 }
 
 /// Server 1 hears no other server. The command asks both sides.
 #[test]
-fn a_server_that_is_cut_off_is_told_from_a_cluster_without_a_leader() {
+fn a_server_that_is_cut_off_is_distinguished_from_a_cluster_without_a_leader() {
     let view = |down: &[usize]| {
-        let mut told = json!({ "servers": well()["servers"] });
+        let mut reports = json!({ "servers": well()["servers"] });
         for index in down {
-            let server = &mut told["servers"][*index];
+            let server = &mut reports["servers"][*index];
             (server["status"], server["error"]) = (Value::Null, json!("no answer within 1 s"));
         }
-        told
+        reports
     };
     let mut alone = view(&[1, 2]);
     alone["servers"][0]["status"]["leader"] = Value::Null;
@@ -202,12 +217,12 @@ fn a_server_that_is_cut_off_is_told_from_a_cluster_without_a_leader() {
 #[test]
 fn it_is_said_how_many_may_still_fail() {
     let without = |count: usize| {
-        let mut told = well();
+        let mut reports = well();
         for index in 0..count {
-            told["servers"][index] = down("gone");
-            told["servers"][index]["id"] = json!(index + 1);
+            reports["servers"][index] = down("gone");
+            reports["servers"][index]["id"] = json!(index + 1);
         }
-        let found = found(&told).into_iter();
+        let found = found(&reports).into_iter();
         found
             .map(|check| (check.state, check.what))
             .collect::<Vec<_>>()
@@ -223,19 +238,19 @@ fn it_is_said_how_many_may_still_fail() {
 /// A single clock cannot be compared.
 #[test]
 fn one_clock_agrees_with_itself() {
-    let mut told = well();
-    told["servers"]
+    let mut reports = well();
+    reports["servers"]
         .as_array_mut()
         .expect("it is a list")
         .truncate(1);
-    assert!(!checks(&told).iter().any(|check| check.group == "clocks"));
+    assert!(!checks(&reports).iter().any(|check| check.group == "clocks"));
 }
 
 /// Such a server reports only the average duration of syncs, and not its token key.
 #[test]
 fn a_server_of_an_earlier_version_is_not_blamed_for_it() {
-    let mut told = well();
-    let status = told["servers"][1]["status"]
+    let mut reports = well();
+    let status = reports["servers"][1]["status"]
         .as_object_mut()
         .expect("it is one");
     for field in [
@@ -247,7 +262,7 @@ fn a_server_of_an_earlier_version_is_not_blamed_for_it() {
     ] {
         status.remove(field);
     }
-    assert_eq!(found(&told), []);
+    assert_eq!(found(&reports), []);
 }
 
 #[test]
@@ -266,13 +281,16 @@ fn a_rotation_is_named_with_its_next_step_and_the_servers_that_missed_one() {
         ([new, swapped, swapped], vec![lacks(2), lacks(3)]),
         ([new; 3], vec![]),
     ] {
-        let mut told = well();
+        let mut reports = well();
         for (at, (token_key, rotation)) in keys.into_iter().enumerate() {
-            let status = &mut told["servers"][at]["status"];
+            let status = &mut reports["servers"][at]["status"];
             status["token_key"] = json!(token_key);
             status["rotation"] = json!(rotation);
         }
-        let named: Vec<String> = found(&told).into_iter().map(|check| check.what).collect();
+        let named: Vec<String> = found(&reports)
+            .into_iter()
+            .map(|check| check.what)
+            .collect();
         assert_eq!(named, expected);
     }
 }

@@ -6,6 +6,7 @@ use std::fs::{File, TryLockError};
 use std::io::{self, Seek as _, Write as _};
 use std::path::Path;
 use std::time::Instant;
+use tenure_server::shell;
 
 /// How many syncs are measured.
 const SYNCS: u32 = 20;
@@ -23,7 +24,7 @@ pub(super) fn checks(data: &Path) -> Vec<Check> {
     if is_in_use(data) {
         return vec![Check::wrong("data", format!("another process uses {name}"))
             .cause("only one server at a time can use a data directory")
-            .fix("if this server is already running, check it with `tenure doctor` without --config; else set another `data`")];
+            .fix("if this server is already running, check it with --root instead of --config; otherwise set `data` to another directory")];
     }
     let mut checks = vec![writing(&name, there)];
     checks.extend(foreign(data).or_else(|| damaged(data)));
@@ -38,7 +39,7 @@ fn damaged(data: &Path) -> Option<Check> {
     // A server that has started meanwhile changes the files, and has checked them itself.
     let error = error.filter(|_| !is_in_use(data))?;
     let what = format!("a server can't start with {}", data.display());
-    let fix = "see docs/DEPLOYING.md, \"The data directory\", for the way back";
+    let fix = "see docs/DEPLOYING.md, \"The data directory\", for how to recover";
     Some(Check::wrong("data", what).cause(error.to_string()).fix(fix))
 }
 
@@ -66,10 +67,10 @@ fn foreign(data: &Path) -> Option<Check> {
     let files = std::fs::read_dir(data).ok()?.flatten();
     let mut files = files.map(|file| file.path());
     let file = files.find(|file| access(file, Access::READ_OK | Access::WRITE_OK).is_err())?;
-    let (file, data) = (file.display(), data.display());
+    let (file, data) = (file.display(), shell::word(data.display()));
     let what = format!("{file} can't be read and written");
     let why = "it belongs to another user; perhaps the server was once started as root";
-    let fix = format!("chown -R USER {data}, for the user that runs the server");
+    let fix = format!("run `chown -R USER {data}`, where USER is the user that runs the server");
     Some(Check::wrong("data", what).cause(why).fix(fix))
 }
 
@@ -98,7 +99,7 @@ fn room(name: &str, there: &Path) -> Option<Check> {
     }
     let check = Check::warning("data", format!("{name}: only {} MiB free", free >> 20))
         .cause("the log and two snapshots may need more")
-        .fix("free space, or set another `data`");
+        .fix("free space, or set `data` to a directory on another disk");
     Some(check)
 }
 

@@ -86,7 +86,7 @@ fn what_to_do_depends_on_why_the_server_cannot_listen() {
     let way_out = |kind: ErrorKind| way_out(&kind.into());
     assert!(way_out(ErrorKind::AddrInUse).contains("ss -ltnp"));
     assert!(way_out(ErrorKind::AddrNotAvailable).contains("address of this machine"));
-    assert!(way_out(ErrorKind::PermissionDenied).contains("from 1024"));
+    assert!(way_out(ErrorKind::PermissionDenied).contains("1024 or higher"));
 }
 
 #[test]

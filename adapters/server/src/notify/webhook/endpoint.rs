@@ -86,7 +86,7 @@ impl Endpoint {
             }
             // The TLS library gives this cause no type that could be matched.
             Some(Err(error)) if error.to_string().contains("CaUsedAsEndEntity") => Err(
-                "its certificate is that of a CA, which a server may not use: create it with `openssl req -x509 -addext basicConstraints=critical,CA:FALSE …`, or give it one that the CA has signed".to_owned(),
+                "it presents a CA certificate, which a server may not use: create the certificate with `openssl req -x509 -addext basicConstraints=critical,CA:FALSE …`, or use one that the CA has signed".to_owned(),
             ),
             Some(Err(error)) => Err(error.to_string()),
             None => Err("it does not answer in time".to_owned()),

@@ -1,0 +1,37 @@
+//! `login` and `doctor` behind a TCP load balancer.
+
+use crate::advice::{ROOT, SecureServer, fails, shell, succeeds};
+use serde_json::Value;
+use std::net::{Ipv4Addr, SocketAddr};
+use tenure_tests::balancer::Balancer;
+
+#[test]
+fn a_user_needs_only_the_addresses_of_the_balancer() {
+    let server = SecureServer::start();
+    let here = server.folder.path();
+    let key = succeeds(here, &format!("tenure user add ann --admin {ROOT}"));
+    let balancers = [server.port, server.port + 1]
+        .map(|port| Balancer::start(&[SocketAddr::from((Ipv4Addr::LOCALHOST, port))]));
+    let [http, native] = balancers.each_ref().map(Balancer::name);
+    // As in a private network, the addresses that the server reports lead nowhere.
+    let [own_http, own_native] = [10, 11].map(|unused| server.port + unused);
+    let hide = format!("http=127.0.0.1:{own_http} client=127.0.0.1:{own_native}");
+    succeeds(here, &format!("tenure member set 1 {hide} {ROOT}"));
+
+    let refusal = fails(here, &format!("echo {key} | tenure login {native}"));
+    let advice = format!("tenure login {native},HOST:PORT");
+    assert!(refusal.contains(&advice), "{refusal}");
+    let login = advice.replace("HOST:PORT", &http);
+    succeeds(here, &format!("echo {key} | {login}"));
+    succeeds(here, "tenure lock a -- true");
+    assert!(succeeds(here, "tenure member ls").contains("leads"));
+
+    let doctor = shell(here, "tenure doctor -o json").output();
+    let found = doctor.expect("there is a shell").stdout;
+    let found: Value = serde_json::from_slice(&found).expect("it is JSON");
+    let checks = found["checks"].as_array().expect("it is a list");
+    let mut good = checks.iter().map(|check| &check["what"]);
+    assert!(good.any(|what| what == "1 of 1 answer"), "{found}");
+    // A slow disk or a busy machine causes only warnings.
+    assert!(checks.iter().all(|it| it["state"] != "wrong"), "{found}");
+}
