@@ -3,6 +3,7 @@
 pub mod backup;
 mod boot;
 mod bootstrap_file;
+mod catch_up;
 mod files;
 mod find;
 mod first;
@@ -21,6 +22,7 @@ mod rotation;
 mod security;
 mod server;
 pub mod settings;
+pub mod shell;
 mod web;
 
 pub use boot::check_data;

@@ -1,6 +1,8 @@
 //! Tests of the program as a process on this machine.
 
+mod advice;
 mod at_least;
+mod balancer;
 mod bench;
 mod claims;
 mod explained;
@@ -12,6 +14,7 @@ mod locked;
 mod name_lookup;
 mod operators;
 mod process_tree;
+mod progress;
 mod receiver;
 mod recipes;
 mod refused;
