@@ -291,7 +291,13 @@ fn loopback_keys(shell: &mut Shell) -> Vec<String> {
 fn rotation(shell: &mut Shell) -> Vec<String> {
     shell.serve("tenure serve --bootstrap --listen 10.0.0.1:7600 --data data");
     shell.run("tenure user add ci --allow 'lock deploy/*' --root data", "");
-    vec![shell.follow("token-key --swap")]
+    let steps = [
+        "token-key --add",
+        "token-key --swap",
+        "tenure user key ci",
+        "token-key --drop",
+    ];
+    steps.map(|with| shell.follow(with)).into()
 }
 
 /// The API key of a user works in the restored cluster, at a server that joined it.
@@ -353,7 +359,7 @@ fn growing(shell: &mut Shell) -> Vec<String> {
     let first = example.split("[join]").next().expect("it has a beginning");
     let first: Vec<&str> = first
         .lines()
-        .filter(|line| !line.starts_with("token_key"))
+        .filter(|line| !line.trim_start().starts_with("token_key"))
         .collect();
     let first = first
         .join("\n")
