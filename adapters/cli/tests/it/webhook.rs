@@ -76,7 +76,7 @@ fn says(process: &Process, text: &str) {
 
 /// The first block of the manual's section in this language.
 fn example(language: &str) -> &'static str {
-    let section = PAGE.split("## Tell a load balancer").nth(1);
+    let section = PAGE.split("## Notify a load balancer").nth(1);
     let block = section.and_then(|text| text.split(&format!("```{language}\n")).nth(1));
     let block = block.and_then(|text| text.split("```").next());
     block.expect("the manual has it")
