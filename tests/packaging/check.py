@@ -239,25 +239,30 @@ def test_pod_without_its_volume_is_refused_until_it_is_replaced():
     pods.pods[lost].stop(signal.SIGKILL)
     shutil.rmtree(pods.claims.pop(lost))
     assert pods.start(lost).wait() == 70, pods.pods[lost].log()
-    host = in_manual(r"^\$ (H=\S+)$")
-    pods.pods[PODS[0]].ask(f"{host}; " + in_manual(r"exec tenure-0 -- (tenure member replace .*)$"))
-    pods.objects["ConfigMap", "tenure"]["data"][f"{lost}.toml"] = replacement(pods, lost)
+    [patch, _], [undo], [replace], [join], _ = manual_steps("Replace a lost volume")
+    pods.patch(*in_results(patch))
+    pods.start(lost)
+    pods.apply(in_results(undo))
+    pods.publish()
+    until("the pod runs", lambda: pods.pods[lost].runs("sleep"))
+    [invitation] = re.findall(r"--invite (\S+)", run(*with_kubectl(pods, replace)))
+    with subprocess.Popen(with_kubectl(pods, join.replace("INVITATION", invitation)), stderr=subprocess.DEVNULL, start_new_session=True) as server:
+        try:
+            until("it is ready", lambda: pods.pods[lost].status(f"https://{pods.pods[lost].address}:7600/readyz") == 200)
+        finally:
+            os.killpg(server.pid, signal.SIGINT)
+    pods.pods[lost].stop(signal.SIGTERM)
     pods.start(lost)
     pods.await_probe(lost, "startupProbe")
     pods.publish()
     settle(pods)
+    until("all three vote", lambda: has_three_voters(pods.pods[PODS[0]].ask(f"tenure member ls -o json {ROOT}")))
     token = pods.pods[PODS[0]].ask(f"tenure acquire kept --ttl 10m {ROOT}")
-    # All return at new addresses. Two files still list the old member, and the service of `[join]` has no pod.
+    # All return at new addresses. Their files still list the old member.
     restart(pods, PODS, signal.SIGKILL)
     # Without the new member there is no majority.
     assert pods.pods[PODS[1]].stop(signal.SIGTERM) == 0
     pods.pods[PODS[0]].ask(f"tenure release kept --token {token} {ROOT}")
-
-
-def replacement(pods, name):
-    """The pod's file, changed as the manual says."""
-    before = pods.objects["ConfigMap", "tenure"]["data"][f"{name}.toml"].split("[members]")[0]
-    return re.sub(r"^(cluster|id) = .*\n", "", before, flags=re.MULTILINE) + in_manual(r"```toml\n([^`]*)```")
 
 
 def manual_steps(heading):
