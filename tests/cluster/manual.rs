@@ -311,7 +311,7 @@ fn backup(shell: &mut Shell) -> Vec<String> {
     let install = block("--restore tenure.backup");
     let install = install
         .lines()
-        .find_map(|line| line.strip_prefix("one$ install"));
+        .find_map(|line| line.trim_start().strip_prefix("one$ install"));
     shell.run(
         &format!("install{}", install.expect("it copies the key")),
         "",
