@@ -4,11 +4,13 @@
 //! A refusal states its cause. `Key::from_text` reads the names of locks.
 
 mod address;
+mod invisible;
 mod invitation;
 mod path;
 mod span;
 
 pub use address::{Address, AddressError};
+pub use invisible::{has_invisible, with_invisibility};
 pub use invitation::Invitation;
 pub use path::{PathError, check_path};
 pub use span::{Span, SpanError};

@@ -2,15 +2,14 @@
 //! They are those of JSON, so a line of JSON keeps its exact meaning.
 
 use std::fmt::Write as _;
+use tenure_core::values::with_invisibility;
 
 /// The text with escapes for all such characters, except those in `kept`.
 pub(crate) fn escape(text: &str, kept: &[char]) -> String {
     let mut shown = String::with_capacity(text.len());
-    for letter in text.chars() {
-        let follows_ascii = || shown.chars().next_back().is_none_or(|it| it.is_ascii());
-        let is_hidden = is_invisible(letter) || is_modifier(letter) && follows_ascii();
+    for (letter, is_invisible) in with_invisibility(text) {
         match letter {
-            _ if !is_hidden || kept.contains(&letter) => shown.push(letter),
+            _ if !is_invisible || kept.contains(&letter) => shown.push(letter),
             '\n' => shown.push_str("\\n"),
             _ => {
                 for unit in letter.encode_utf16(&mut [0; 2]) {
@@ -20,26 +19,6 @@ pub(crate) fn escape(text: &str, kept: &[char]) -> String {
         }
     }
     shown
-}
-
-/// Whether a character controls the terminal, changes the direction of text, has no width, or
-/// looks like a plain space.
-fn is_invisible(letter: char) -> bool {
-    letter.is_control()
-        || letter.is_whitespace() && !matches!(letter, ' ' | '\u{3000}')
-        || matches!(letter,
-            '\u{ad}' | '\u{34f}' | '\u{61c}' | '\u{115f}' | '\u{1160}' | '\u{17b4}' | '\u{17b5}'
-            | '\u{180e}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}'
-            | '\u{2060}'..='\u{206f}' | '\u{3164}' | '\u{feff}' | '\u{ffa0}' | '\u{fff0}'..='\u{fffb}'
-            | '\u{1bca0}'..='\u{1bca3}' | '\u{1d173}'..='\u{1d17a}' | '\u{e0000}'..='\u{e00ff}')
-}
-
-/// Whether a character is a joiner or a variation selector. These shape Persian and Indian words,
-/// Chinese characters and emoji, but are invisible after a character of ASCII.
-const fn is_modifier(letter: char) -> bool {
-    matches!(letter,
-        '\u{180b}'..='\u{180f}' | '\u{200c}' | '\u{200d}' | '\u{fe00}'..='\u{fe0f}'
-        | '\u{e0100}'..='\u{e01ef}')
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use crate::args::{Freshness, Kinds, Output, ViewArgs, name, prefix, selector};
 use crate::exit::Exit;
 use crate::lock_commands::{of_every_kind, outlast, service};
-use crate::print::{cause, lines, millis, mode, shared, text, time, warn_if_stale};
+use crate::print::{cause, lines, lock_name, millis, mode, shared, text, time, warn_if_stale};
 use crate::table::TablePrinter;
 use bytes::Bytes;
 use clap::Args;
@@ -168,7 +168,7 @@ fn row(event: &Transition, now: ClusterTime) -> [String; 7] {
     [
         time(millis(now.since(event.stamp))),
         event.what.name().to_owned(),
-        event.key.to_string(),
+        lock_name(&event.key),
         mode(event.mode),
         claim,
         text(&event.holder),

@@ -7,7 +7,9 @@ use crate::pages::{ListArgs, ListRow};
 use crate::print::{age, at_most, hex, joined, line, lines, text, time};
 use clap::Args;
 use serde_json::{Value, json};
-use tenure_client::{Fence, ItemFailure, ItemId, ItemState, ItemView, Key, QueueView, Selector};
+use tenure_client::{
+    Fence, ItemFailure, ItemId, ItemState, ItemView, Key, QueueView, Selector, codes,
+};
 
 /// The arguments of `items`.
 #[derive(Debug, Args)]
@@ -68,6 +70,17 @@ pub(crate) async fn items(items: &ItemsArgs) -> Result<(), Exit> {
         (Some(Chosen::One(item)), _) => {
             client.retry_item(queue, item).await?;
             ("Retried", vec![item])
+        }
+        (None, Some(Chosen::One(item))) if items.failed => {
+            let dropped = client.drop_failed_item(queue, item).await;
+            dropped.map_err(|error| match error.is(codes::NO_SUCH_ITEM) {
+                true => Exit {
+                    message: format!("item {item} is not among the failed items of {queue}"),
+                    ..error.into()
+                },
+                false => error.into(),
+            })?;
+            ("Dropped", vec![item])
         }
         (None, Some(Chosen::One(item))) => {
             client.drop_item(queue, item).await?;

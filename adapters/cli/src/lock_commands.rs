@@ -115,6 +115,13 @@ pub(crate) async fn granted(
             for warning in guard.grant().warnings() {
                 eprintln!("tenure: warning: {warning}");
             }
+            let written_on = guard.grant().key();
+            if claim.value.is_some() && !claim.names.contains(written_on) && !claim.and.is_empty() {
+                let name = print::lock_name(written_on);
+                eprintln!(
+                    "tenure: warning: --value was written on {name}, because it sorts first among the locks"
+                );
+            }
             warn_if_unlimited(client, claim).await;
             Ok(guard)
         }

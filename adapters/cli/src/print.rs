@@ -16,6 +16,7 @@ use tenure_client::{
 };
 use tenure_core::limits::BLOCKERS_SHOWN_MAX;
 use tenure_core::token::TokenText;
+use tenure_core::values::has_invisible;
 
 /// The exit status with which shells report a process that SIGPIPE ended.
 const BROKEN_PIPE: i32 = 141;
@@ -36,7 +37,7 @@ pub(crate) fn grant(grant: &Grant, token: &TokenText, output: Output) -> Result<
     }
     let mode = mode(grant.parts.first().mode);
     let ends = ttl.map_or_else(String::new, |ttl| format!("   for {}", time(ttl)));
-    let first = format!("{name}   {mode}   fence {fence}{ends}");
+    let first = format!("{}   {mode}   fence {fence}{ends}", lock_name(name));
     let said = std::iter::once(first).chain(others(&grant.parts));
     if std::io::stdout().is_terminal() {
         return lines(said.chain([format!("  token   {token}")]));
@@ -49,7 +50,7 @@ pub(crate) fn grant(grant: &Grant, token: &TokenText, output: Output) -> Result<
 /// The locks of a claim besides the first one, which names it.
 fn others(parts: &Parts) -> impl Iterator<Item = String> {
     let others = parts.iter().skip(1);
-    others.map(|part| format!("  and     {}   {}", part.key, mode(part.mode)))
+    others.map(|part| format!("  and     {}   {}", lock_name(&part.key), mode(part.mode)))
 }
 
 fn parts_json(parts: &Parts) -> Vec<Value> {
@@ -80,7 +81,7 @@ pub(crate) fn renewed(name: &Key, renewal: &Renewal, output: Output) -> Result<(
             "remaining_ms": remaining_ms,
         }));
     }
-    line(format!("{name}   for {}", time(ttl_ms)))?;
+    line(format!("{}   for {}", lock_name(name), time(ttl_ms)))?;
     if let Some((left, number)) = remaining_ms.zip(renewal.number) {
         let (left, ttl) = (time(left), format!("--ttl {ttl_ms}ms"));
         line(format!(
@@ -102,7 +103,10 @@ pub(crate) fn converted(parts: &Parts, fence: Fence, output: Output) -> Result<(
         }));
     }
     let mode = mode(first.mode);
-    line(format!("{}   {mode}   fence {fence}", first.key))?;
+    line(format!(
+        "{}   {mode}   fence {fence}",
+        lock_name(&first.key)
+    ))?;
     lines(others(parts))
 }
 
@@ -153,7 +157,7 @@ pub(crate) fn explained(
     }
     line(match explained {
         Explained::Get(parts) => {
-            let names = joined(parts.iter().map(|part| &part.key), " and ");
+            let names = joined(parts.iter().map(|part| lock_name(&part.key)), " and ");
             format!("The claim would get {names} at once.")
         }
         Explained::Do { ends } if ends.is_empty() => {
@@ -199,6 +203,7 @@ pub(crate) fn forced(
         }));
     }
     let how = if forced.hard { "taken" } else { "revoked" };
+    let name = lock_name(name);
     line(format!("{name}   {how} from {holder}   fence {fence}"))?;
     lines(shown::others(others))?;
     if !forced.hard {
@@ -280,9 +285,20 @@ pub(crate) fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
-/// The operator who took a lock, and the reason.
+/// The reason for an event, after the operator who caused it, if there is one.
 pub(crate) fn cause(cause: &Cause) -> String {
-    format!("{}: {}", text(&cause.by), text(&cause.reason))
+    let parts = [&cause.by, &cause.reason].into_iter();
+    joined(parts.filter(|part| !part.is_empty()).map(text), ": ")
+}
+
+/// The name of a lock for people to read and to paste into a command. With an invisible character
+/// it is in quotes, since only there an escape is read.
+pub(crate) fn lock_name(key: &Key) -> String {
+    let name = key.to_string();
+    match has_invisible(&name) {
+        true => key.in_quotes(),
+        false => name,
+    }
 }
 
 /// A duration in milliseconds, or `-` if there is none.

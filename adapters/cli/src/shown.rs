@@ -1,6 +1,6 @@
 //! Formats the state of a lock: as text, as a row of a table, and as JSON.
 
-use crate::print::{age, hex, joined, mode, ordinal, shared, text, time};
+use crate::print::{age, hex, joined, lock_name, mode, ordinal, shared, text, time};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use tenure_client::{
@@ -11,7 +11,7 @@ use tenure_core::machine::key::KeyKind;
 
 /// The output of `show`.
 pub(crate) fn lines(view: &LockView) -> Vec<String> {
-    let name = view.key.to_string();
+    let name = lock_name(&view.key);
     let state = match &*view.holders {
         [] if !view.delays.is_empty() => "closed by a lock delay".to_owned(),
         [] if has_idle_workers(view) => "workers wait for an item".to_owned(),
@@ -138,7 +138,7 @@ pub(crate) fn row(view: &LockView) -> [String; 5] {
         ([], None) if view.waiting > 0 => ("reserved".to_owned(), None, String::new()),
         ([], None) => ("free".to_owned(), None, String::new()),
     };
-    let (name, waiting) = (view.key.to_string(), view.waiting.to_string());
+    let (name, waiting) = (lock_name(&view.key), view.waiting.to_string());
     [name, held, age(left), waiting, holder_name]
 }
 

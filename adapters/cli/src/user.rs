@@ -169,7 +169,8 @@ fn address(name: &str) -> String {
 
 /// The fields for a right and its zone. The right of an admin applies to all zones.
 fn given<'a>(right: &'a str, service: &'a Service) -> Vec<(&'static str, &'a str)> {
-    let zone = (right != "admin").then_some(("zone", service.zone.as_str()));
+    let is_admin = right.trim().eq_ignore_ascii_case("admin");
+    let zone = (!is_admin).then_some(("zone", service.zone.as_str()));
     [("right", right)].into_iter().chain(zone).collect()
 }
 

@@ -180,7 +180,10 @@ impl LockRequest {
         self
     }
 
-    /// A value of at most 4 KiB to write on the first lock. The grant writes it in the same step, so
+    /// A value of at most 4 KiB to write on the lock. Of several locks it is written on the one that
+    /// sorts first, which [`Grant::key`](crate::Grant::key) names.
+    ///
+    /// The grant writes the value in the same step, so
     /// that no client sees the holder without it. It is written right after the grant if the claim is
     /// re-entrant, for limits or for any of several locks, or if a server still runs version 0.1. If it
     /// can't be written, the lock is released and [`Self::acquire`] fails.

@@ -170,6 +170,17 @@ impl Client {
         self.decide(Ask::DropItem { queue, item }).await.map(drop)
     }
 
+    /// Removes an item if it has used up its attempts.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`Self::retry_item`]. An item that has not failed counts as no such item.
+    pub async fn drop_failed_item(&self, queue: &str, item: ItemId) -> Result<(), Error> {
+        let queue = Key::channel(queue, None)?;
+        let remove = Ask::DropFailedItem { queue, item };
+        self.decide(remove).await.map(drop)
+    }
+
     /// Retries the failed items whose channels `selector` matches, or all failed ones, one after the
     /// other. Returns their numbers.
     ///
@@ -198,8 +209,8 @@ impl Client {
         state: Option<ItemState>,
         selector: Option<Selector>,
     ) -> Result<Vec<ItemId>, Error> {
-        let remove = |queue, item| Ask::DropItem { queue, item };
-        self.change_items(queue, (state, selector), remove).await
+        self.change_items(queue, (state, selector), Ask::drop_item_in(state))
+            .await
     }
 
     async fn change_items(

@@ -58,6 +58,9 @@ impl ClaimParams {
         let reentrant = self.reentrant.unwrap_or_default();
         let detail = "only a lock of a session can be re-entrant";
         refuse_if(reentrant && life != Life::Session, "reentrant", detail)?;
+        let value = self.claim_value.as_ref().filter(|it| !it.is_empty());
+        let detail = "a claim with a value is for one lock: write the value after the grant";
+        refuse_if(value.is_some() && locks.iter().count() > 1, "value", detail)?;
         // For a session people see the name that its client chose.
         let unnamed = || match self.session {
             Some(_) => String::new(),

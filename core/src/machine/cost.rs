@@ -96,7 +96,8 @@ impl Machine {
             | Operation::Write(_)
             | Operation::Pass { .. }
             | Operation::RetryItem { .. }
-            | Operation::DropItem { .. } => 0,
+            | Operation::DropItem { .. }
+            | Operation::DropFailedItem { .. } => 0,
         };
         keys / KEYS_A_UNIT
     }

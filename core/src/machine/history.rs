@@ -134,7 +134,8 @@ pub struct Transition {
     pub delay_ms: u64,
     /// The name of the holder or waiter.
     pub holder: Bytes,
-    /// The operator's name and reason, if an operator caused the event.
+    /// The operator's name and reason, if an operator caused the event. If a worker released an item
+    /// whose attempt failed, only the reason.
     pub cause: Option<Cause>,
 }
 
@@ -462,8 +463,11 @@ impl Machine {
                 holder: machine.waiter_name(ticket),
                 cause: None,
             };
-            if let Some(own) = ticket.asked().and_then(|asked| asked.indirect()) {
-                return history.push(&event, own.key.as_bytes(), own.mode, machine);
+            if let Some(asked) = ticket.asked().filter(|asked| asked.indirect().is_some()) {
+                for part in asked.iter() {
+                    history.push(&event, part.key.as_bytes(), part.mode, machine);
+                }
+                return;
             }
             let wanted = machine.wanted_by(ticket);
             for wanted in wanted.filter(|wanted| which(wanted.lock)) {

@@ -29,7 +29,6 @@ use sha2::{Digest, Sha256};
 pub use crate::pairs::QUEUE_NAME;
 pub(crate) use canonical::{PATH_START, tag_of};
 pub use doubt::Doubt;
-pub(crate) use json::is_decimal;
 pub use pattern::{locks_doubt, locks_named, locks_text};
 pub(crate) use reserved::{
     COUNT_NAME, ITEM_NAME, SELECTOR_NAME, TAKE_NAME, TOLERATES_NAME, is_counter, is_reserved,

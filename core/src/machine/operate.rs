@@ -93,6 +93,9 @@ impl Machine {
                 self.retry_item((origin, zone), (queue, *item), events)
             }
             Operation::DropItem { queue, item } => self.drop_item(zone, (queue, *item), events),
+            Operation::DropFailedItem { queue, item } => self
+                .failed_item(zone, queue, *item)
+                .and_then(|_| self.drop_item(zone, (queue, *item), events)),
             Operation::Renew { .. } | Operation::KeepAlive { .. } => {
                 panic!("renewals go before the clock")
             }
@@ -152,6 +155,9 @@ impl Machine {
             }
             Operation::RetryItem { queue, item } | Operation::DropItem { queue, item } => {
                 none(self.idle_item(zone, queue, *item)?)
+            }
+            Operation::DropFailedItem { queue, item } => {
+                none(self.failed_item(zone, queue, *item)?)
             }
             Operation::Configure(change) => none(self.plan_change(origin, command, change)?),
             Operation::Confirm { .. }

@@ -224,6 +224,17 @@ macro_rules! schema {
                 /// Removes an item that no worker has.
                 native: DROP_ITEM = 0x7042, log: [37], since: IN_TIME, check: check_queue(queue),
                 needs: locks(Verb::Force, [queue]), counted: false;
+
+                /// Remove an item if it has used up its attempts. One that was retried meanwhile stays.
+                DropFailedItem {
+                    /// The queue, as the key of its channel without pairs.
+                    queue: Key = KEY_VALUES,
+                    /// The item.
+                    item: ItemId = ITEM,
+                }
+                /// Removes an item if it has used up its attempts.
+                native: DROP_FAILED_ITEM = 0x7046, log: [41], since: SENDER_TIME,
+                check: check_queue(queue), needs: locks(Verb::Force, [queue]), counted: false;
             }
 
             // A retry gets a copy of these.

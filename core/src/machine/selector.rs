@@ -26,6 +26,8 @@ use crate::limits::{ORDER_NAMES_MAX, SELECTOR_BYTES_MAX, SELECTOR_DEPTH_MAX, SEL
 use crate::machine::key::{KeyError, stands_alone};
 use crate::pairs::RawPair;
 use alloc::boxed::Box;
+use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::fmt;
@@ -154,6 +156,19 @@ impl Selector {
         let node = Box::new(parse::selector(text)?);
         let text = text.into();
         Ok(Self { text, node })
+    }
+
+    /// The text of a selector that matches if both do.
+    pub fn both_as_text(&self, other: &Self) -> String {
+        // Parentheses around each would soon be nested too deeply.
+        let operand = |selector: &Self| match *selector.node {
+            SelectorExpr::Any(_) => format!("({selector})"),
+            SelectorExpr::All(_)
+            | SelectorExpr::Pair { .. }
+            | SelectorExpr::Types { .. }
+            | SelectorExpr::Count { .. } => format!("{selector}"),
+        };
+        format!("{} and {}", operand(self), operand(other))
     }
 
     /// Whether the selector matches a key, given by its canonical bytes. The time is linear in the

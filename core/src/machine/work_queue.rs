@@ -256,7 +256,9 @@ impl Machine {
             Answer::Completed { item }
         };
         self.tell_no_more(grant);
-        self.note_grant(grant, What::Released, None);
+        let failure = failure.filter(|_| self.level >= Level::SENDER_TIME);
+        let cause = failure.map(FailureReport::cause);
+        self.note_grant(grant, What::Released, cause.as_ref());
         self.end(grant, events);
         self.budget.allow_one();
         self.wake(false, events);
@@ -293,6 +295,18 @@ impl Machine {
             return Err(Refusal::ItemTaken);
         }
         Ok(at)
+    }
+
+    /// An item that has used up its attempts.
+    pub(super) fn failed_item(
+        &self,
+        zone: ZoneId,
+        queue: &Key,
+        id: ItemId,
+    ) -> Result<Ref<Item>, Refusal> {
+        let at = self.idle_item(zone, queue, id)?;
+        let has_failed = self.items.at(at).state == ItemState::Failed;
+        has_failed.then_some(at).ok_or(Refusal::NoSuchItem)
     }
 
     /// Lets an item wait for a worker at once, with all of its attempts.

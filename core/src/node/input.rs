@@ -13,7 +13,7 @@ use crate::machine::key::Key;
 use crate::machine::level::Level;
 use crate::machine::schema::schema;
 use crate::query::{
-    EventQuery, Group, ItemQuery, LimitQuery, Listing, Paging, SessionQuery, TicketQuery,
+    EventQuery, Group, ItemQuery, ItemState, LimitQuery, Listing, Paging, SessionQuery, TicketQuery,
 };
 pub use crate::replica::fitness::Space;
 use crate::replica::message::Message;
@@ -426,6 +426,15 @@ impl Ask {
                 exit_status,
                 reason,
             },
+        }
+    }
+
+    /// Makes the requests that remove the items of a list of this state. An item that is listed as
+    /// failed stays if another client retries it first.
+    pub fn drop_item_in(state: Option<ItemState>) -> fn(Key, ItemId) -> Self {
+        match state == Some(ItemState::Failed) {
+            true => |queue, item| Self::DropFailedItem { queue, item },
+            false => |queue, item| Self::DropItem { queue, item },
         }
     }
 

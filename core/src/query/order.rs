@@ -68,6 +68,13 @@ impl Order {
         if text.len() > SELECTOR_BYTES_MAX {
             return Err(SelectorError::TooLong { len: text.len() });
         }
+        // A name has no parenthesis, unless it is in quotes.
+        let text = &match text.split_once('(') {
+            Some((word, rest)) if !word.contains('"') => {
+                format!("{}({rest}", word.to_ascii_lowercase())
+            }
+            Some(_) | None => text.into(),
+        };
         let by = if let Some(seed) = text.strip_prefix("random(") {
             let seed = seed.strip_suffix(')').and_then(|seed| seed.parse().ok());
             let expected = "a number from 0 to 2^64 - 1, and )";
@@ -86,7 +93,7 @@ impl Order {
         } else {
             SortBy::Pairs(names(text)?)
         };
-        let text = text.into();
+        let text = text.as_str().into();
         Ok(Self { text, by })
     }
 

@@ -68,6 +68,8 @@ impl Span {
             ms = ms.checked_add(more).ok_or(SpanError::TooLong)?;
             has_unit |= !unit.is_empty();
             if behind.is_empty() {
+                let is_zero = number.bytes().all(|digit| matches!(digit, b'0' | b'.'));
+                let has_unit = has_unit || is_zero;
                 return Ok(Self { ms, has_unit });
             }
             if !has_unit {
@@ -89,7 +91,7 @@ impl Span {
 
     /// Whether the duration was written with a unit. Zero needs none, so it counts as having one.
     pub const fn has_unit(self) -> bool {
-        self.has_unit || self.ms == 0
+        self.has_unit
     }
 
     /// Whether the duration has no unit and is so small that its writer may have meant seconds.

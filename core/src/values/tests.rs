@@ -135,6 +135,8 @@ fn a_small_number_without_a_unit_may_be_seconds() {
     for (text, may_be) in [
         ("30", true),
         ("9999", true),
+        ("0.5", true),
+        ("0.0", false),
         ("10000", false),
         ("0", false),
         ("30ms", false),

@@ -34,7 +34,7 @@ pub(crate) struct ClaimArgs {
     /// Name that others see as the holder; shortened to 128 bytes. Default: user, host, process and program.
     #[arg(long, value_name = "TEXT", value_parser = holder::parse)]
     pub(crate) holder: Option<String>,
-    /// Text to write on the lock, for other clients to read.
+    /// Text to write on the lock, for other clients to read. Of several locks, the one that sorts first gets it.
     #[arg(long, value_name = "TEXT", value_parser = value)]
     pub(crate) value: Option<String>,
     /// Alternative lock: take the first one that is free. May be repeated.

@@ -27,8 +27,11 @@ pub(crate) fn group() -> impl TypedValueParser<Value = Group> {
 
 /// Parses `kind=web,name!=cart`.
 pub(crate) fn selector() -> impl TypedValueParser<Value = Selector> {
-    let both = |first: &Selector, second: &Selector| format!("({first}) and ({second})");
-    repeatable(Selector::parse, both, "'kind=web,name!=cart'")
+    repeatable(
+        Selector::parse,
+        Selector::both_as_text,
+        "'kind=web,name!=cart'",
+    )
 }
 
 /// Parses `kind,-name`.

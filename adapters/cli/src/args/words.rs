@@ -25,7 +25,10 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     let span = Span::parse(text).map_err(|error| error.to_string())?;
     let ms = span.ms();
     if span.may_be_seconds() {
-        return Err(format!("the unit is missing: write {ms}s, or {ms}ms"));
+        let number = bare(text);
+        return Err(format!(
+            "the unit is missing: write {number}s, or {number}ms"
+        ));
     }
     if !span.has_unit() {
         eprintln!("tenure: {ms} has no unit: it means {ms}ms");

@@ -6,6 +6,8 @@ use crate::print::{self, age, joined, list, word};
 use crate::table::TablePrinter;
 use crate::{access, web};
 use serde_json::Value;
+use tenure_client::Key;
+use tenure_core::values::has_invisible;
 
 pub(crate) async fn whoami(view: &ViewArgs) -> Result<(), Exit> {
     let me = web::get(&view.service, "/v1/me").await?;
@@ -54,10 +56,21 @@ fn permissions(user: &Value) -> Vec<[String; 2]> {
     }
 }
 
+/// The locks of a permission. A path with an invisible character is in quotes, so that it can be
+/// pasted.
+fn pattern(locks: &Value) -> String {
+    let text = locks.as_str().unwrap_or_default();
+    let (path, star) = text.split_at(text.trim_end_matches('*').len());
+    match Key::from_path(path) {
+        Ok(key) if has_invisible(path) && !path.starts_with(['{', '"']) => key.in_quotes() + star,
+        Ok(_) | Err(_) => word(locks),
+    }
+}
+
 fn permission(right: &Value) -> String {
     let named = match word(&right["verb"]) {
         verb if verb == "admin" => verb,
-        verb => format!("{verb} {}", word(&right["locks"])),
+        verb => format!("{verb} {}", pattern(&right["locks"])),
     };
     let limits = [("max_locks", " locks"), ("rate", "/s")].into_iter();
     let limits = limits.filter_map(|(name, unit)| Some(format!("{}{unit}", right[name].as_u64()?)));

@@ -151,6 +151,54 @@ fn every_spelling_works_wherever_pairs_do() {
 }
 
 #[test]
+fn what_a_table_shows_can_be_pasted() {
+    let service = Service::start();
+    let cell = |table: &str, column| {
+        let row = table.lines().nth(1).expect("there is a row");
+        row.split_whitespace()
+            .nth(column)
+            .expect("there is a cell")
+            .to_owned()
+    };
+    for name in ["\"job\u{200b}1\"", "{a=\"x\u{202e}\"}"] {
+        let token = service.good(&["acquire", name, "--ttl", "1h"]);
+        let shown = cell(&service.line("ls"), 0);
+        assert!(shown.is_ascii(), "{shown}");
+        service.good(&["release", &shown, token.trim()]);
+    }
+    service.good(&["user", "add", "ci", "--allow", "lock x\u{200b}/*"]);
+    let shown = cell(&service.line("user ls"), 2);
+    service.good(&["user", "disallow", "ci", &format!("lock {shown}")]);
+    service.line("user allow ci Admin");
+}
+
+#[test]
+fn a_value_never_goes_to_another_lock_unnoticed() {
+    let service = Service::start();
+    let notices = service.notices("acquire web --and config --value x");
+    assert!(
+        notices.contains("--value was written on config"),
+        "{notices}"
+    );
+    let notices = service.notices("acquire app --and db --value x");
+    assert!(!notices.contains("warning"), "{notices}");
+    let claim = json!({"all": [{"lock": "b"}, {"lock": "a"}], "value": "x"});
+    let detail = service.post("/v1/locks", &claim)["detail"].to_string();
+    assert!(detail.contains("is for one lock"), "{detail}");
+}
+
+#[test]
+fn a_wait_with_limits_is_in_the_history_of_its_lock() {
+    let service = Service::start();
+    service.line("acquire deploy --ttl 1h");
+    let claim = words("acquire deploy --limits repo=web --wait 50ms");
+    assert_eq!(service.run(&claim).status.code(), Some(73));
+    let events = service.values("history deploy");
+    let events: Vec<&Value> = events.iter().map(|it| &it["event"]).collect();
+    assert_eq!(events, ["granted", "waits", "left"]);
+}
+
+#[test]
 fn repeated_flags_add_up() {
     let service = Service::start();
     let granted = service

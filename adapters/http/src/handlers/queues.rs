@@ -250,7 +250,7 @@ pub(crate) async fn remove_matching(context: Context, fields: Box<DropItemsParam
             .cursors()
             .paging((fields.row_selector, None), page)?,
     };
-    change_page(&context, query, |queue, item| Ask::DropItem { queue, item }).await
+    change_page(&context, query, Ask::drop_item_in(fields.item_state)).await
 }
 
 /// Reads a page of items, and requests a change for each. Skips those that a worker has, or that are

@@ -37,10 +37,14 @@ pub(super) fn in_ms<'a>(name: &str, value: RawField<'a>) -> Result<RawField<'a>,
 /// The warning for a duration without a unit.
 pub(super) fn warning(name: &str, value: &RawField<'_>, specs: &[FieldSpec]) -> Option<String> {
     find(name, specs)?;
-    let span = Span::parse(&value.as_text()?).ok();
-    let ms = span.filter(|span| !span.has_unit())?.ms();
+    let text = value.as_text()?;
+    let ms = Span::parse(&text)
+        .ok()
+        .filter(|span| !span.has_unit())?
+        .ms();
+    let number = tenure_core::values::bare(&text);
     Some(format!(
-        "`{name}` has no unit: it means {ms} ms; write \"{ms}s\" for seconds"
+        "`{name}` has no unit: it means {ms} ms; write \"{number}s\" for seconds"
     ))
 }
 

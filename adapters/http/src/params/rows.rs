@@ -292,7 +292,7 @@ namesakes! {
     row_selector as selector: Selector = SELECTOR, Text(SELECTOR_BYTES_MAX), r#"kind="web""#,
         "Only matching pairs, such as `kind=\"web\"`. A limit has the pairs of its group and `_limit`, a channel its own and `_queue`, and a queue only `_queue`.";
     claim_value as value: String = By(values::text), Text(VALUE_BYTES_MAX), "10.0.0.7:9000",
-        "A text that the grant writes on the first lock in the same step, such as a leader's address. Not with `any`, `limits` or `reentrant`.";
+        "A text that the grant writes on the lock in the same step, such as a leader's address. Not with several locks, `limits` or `reentrant`.";
     failure_reason as reason: String = By(values::text), Text(REASON_BYTES_MAX), "no such image", "Why the attempt failed. The item keeps this.";
     row_sort as sort: Order = ORDER, Text(NAME_BYTES_MAX), "-kind", "Sort by the values of these pairs, or by `random(NUMBER)`.";
     item_state as state: ItemState = Parsed(values::item_state, "expected waiting, delayed, retrying, taken or failed"),

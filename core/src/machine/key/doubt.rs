@@ -2,6 +2,7 @@
 //! never changed.
 
 use super::{Key, text};
+use crate::values::{has_invisible, with_invisibility};
 use alloc::format;
 use alloc::string::String;
 
@@ -10,15 +11,20 @@ use alloc::string::String;
 pub enum Doubt {
     /// The path begins or ends with a space.
     Space,
-    /// The path contains a line end or another invisible character.
+    /// The path contains a line end or another invisible character that editors and shells leave
+    /// behind.
     Control,
+    /// The path contains a rarer invisible character, such as one that sets the direction of text.
+    Invisible,
+    /// The path contains the escape that tables show for an invisible character, as plain text.
+    Escape,
     /// The path begins or ends with a slash, or contains two in a row.
     Slash,
     /// The path looks like pairs without braces.
     Pairs,
     /// The path looks like plain pairs without braces, as `env=prod` does.
     PlainPairs,
-    /// The path ends with `*`, which is a wildcard only in permissions and lists.
+    /// The path contains `*`, which is a wildcard only in permissions and lists.
     Wildcard,
     /// The path has accents as separate characters (Unicode NFD). Some languages always write them
     /// so.
@@ -32,8 +38,11 @@ impl Doubt {
             Self::Space => {
                 r#"the lock's name begins or ends with a space: "a " and "a" are different locks"#
             }
-            Self::Control => {
+            Self::Control | Self::Invisible => {
                 "the lock's name has a line end or another invisible character: the name without it is a different lock"
+            }
+            Self::Escape => {
+                r"the lock's name has \u and four digits as plain text: if they stand for an invisible character, put the name in double quotes"
             }
             Self::Slash => {
                 r#"the lock's name has an extra slash: "data/a/" and "data/a" are different locks"#
@@ -61,13 +70,17 @@ impl Key {
     /// The reason why this may not be the intended lock, if there is one.
     pub fn doubt(&self) -> Option<Doubt> {
         let path = self.path_text()?;
-        if path.contains(is_invisible) {
+        if path.contains(is_stray) {
             Some(Doubt::Control)
         } else if path.trim().len() != path.len() {
             Some(Doubt::Space)
         } else if let Some(doubt) = doubt_about_pairs(&path) {
             Some(doubt)
-        } else if path.ends_with('*') {
+        } else if has_invisible(&path) {
+            Some(Doubt::Invisible)
+        } else if has_escape(&path) {
+            Some(Doubt::Escape)
+        } else if path.contains('*') {
             Some(Doubt::Wildcard)
         } else if path.contains(is_joined) {
             Some(Doubt::Decomposed)
@@ -85,12 +98,22 @@ impl Key {
             || format!("{self}"),
             |path| format!("{}", text::Quoted(&path)),
         );
-        let visible = |letter: char| match is_invisible(letter) {
+        let visible = |(letter, is_invisible): (char, bool)| match is_invisible {
             true => letter.escape_unicode().collect(),
             false => String::from(letter),
         };
-        text.chars().map(visible).collect()
+        with_invisibility(&text).map(visible).collect()
     }
+}
+
+/// Whether a path has the escape of an invisible character, as in `job\u200b1`.
+fn has_escape(path: &str) -> bool {
+    let code = |rest: &str| u32::from_str_radix(rest.get(..4)?, 16).ok();
+    let mut codes = path.split("\\u").skip(1).filter_map(code);
+    // What is no character is half of a surrogate pair.
+    codes.any(|code| {
+        char::from_u32(code).is_none_or(|it| has_invisible(it.encode_utf8(&mut [0; 4])))
+    })
 }
 
 /// Whether a path would be pairs in braces. A path such as `logs/day=7` is meant as it is.
@@ -104,10 +127,10 @@ fn doubt_about_pairs(path: &str) -> Option<Doubt> {
     }
 }
 
-/// Whether people do not see this character, or take it for a plain space. A file that an editor
-/// saved with a byte order mark begins with one of these. The two joiners of Persian, Indian scripts
-/// and emoji (U+200C, U+200D) change how a word looks, so they count as visible.
-pub(super) fn is_invisible(letter: char) -> bool {
+/// Whether this is one of the invisible characters that the command line refuses in a name. A file
+/// that an editor saved with a byte order mark begins with one of these. Released versions accept all
+/// others, so those only earn a warning.
+fn is_stray(letter: char) -> bool {
     matches!(
         letter,
         '\u{ad}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2060}' | '\u{feff}'

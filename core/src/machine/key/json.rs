@@ -48,7 +48,7 @@ impl Reader<'_> {
         }
     }
 
-    fn json_escape(&mut self) -> Result<char, KeyError> {
+    pub(super) fn json_escape(&mut self) -> Result<char, KeyError> {
         const EXPECTED: &str = r#"an escape of JSON, such as \", \n or \u00e9"#;
         let wrong = self.wrong(EXPECTED);
         Ok(match self.letter(EXPECTED)? {
@@ -83,6 +83,6 @@ impl Reader<'_> {
 }
 
 /// Whether a word is a number in decimal digits, without a type.
-pub(crate) fn is_decimal(word: &str) -> bool {
+pub(super) fn is_decimal(word: &str) -> bool {
     word.ends_with(|last: char| last.is_ascii_digit()) && word.parse::<f64>().is_ok()
 }

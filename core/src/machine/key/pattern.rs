@@ -1,7 +1,8 @@
 //! Parses the lock patterns of access rules: `*`, `deploy/*`, `deploy/prod`, `{env="prod"}`,
 //! `{env="prod", *}`.
 
-use super::{Doubt, Key, KeyError, KeyKind, QUEUE_NAME, path_prefix, private_names, text};
+use super::{Doubt, Key, KeyError, KeyKind, LIMITS_NAME, QUEUE_NAME, Value};
+use super::{path_prefix, private_names, text};
 use crate::config::{Locks, Reach, Rights, Verb};
 use crate::limits::LOCK_PATTERN_BYTES_MAX;
 use crate::pairs::RawPair;
@@ -51,11 +52,14 @@ pub fn locks_named(text: &str) -> Result<Locks, KeyError> {
     })
 }
 
-/// Why a valid pattern probably matches none of the locks that its author meant. A path in quotes is
-/// meant as it is.
+/// Why a valid pattern probably matches none of the locks that its author meant.
 pub fn locks_doubt(text: &str) -> Option<&'static str> {
-    if text.starts_with(['{', '"']) {
-        return None;
+    if text.starts_with('{') {
+        return pairs_doubt(text);
+    }
+    if text.starts_with('"') {
+        let doubt = "this permission is for one name that ends with *: for all names that begin so, leave out the quotes";
+        return text.ends_with("*\"").then_some(doubt);
     }
     let prefix = text.strip_suffix('*');
     let path = prefix.unwrap_or(text);
@@ -66,7 +70,10 @@ pub fn locks_doubt(text: &str) -> Option<&'static str> {
         Some(Doubt::Pairs | Doubt::PlainPairs) => {
             "this permission is for a path, not for pairs: for pairs, write {repo=web, *}"
         }
-        Some(doubt @ Doubt::Control) => doubt.text(),
+        Some(doubt @ (Doubt::Control | Doubt::Invisible | Doubt::Escape)) => doubt.text(),
+        _ if path.starts_with(['\'', '\u{2018}', '\u{201c}', '\u{201e}']) => {
+            "this permission is for a name that begins with a quote: leave out the quotes"
+        }
         _ if path.contains(',') => {
             "this permission is for one name with a comma in it: give a permission for each name"
         }
@@ -79,6 +86,22 @@ pub fn locks_doubt(text: &str) -> Option<&'static str> {
             "this permission is for one name that ends with a slash: for all names that begin so, add *"
         }
         _ => return None,
+    })
+}
+
+fn pairs_doubt(text: &str) -> Option<&'static str> {
+    let before_star = before_star(text);
+    let pairs = Key::from_pair_list(before_star.unwrap_or(text))
+        .ok()?
+        .pairs();
+    pairs.iter().find_map(|(name, value)| match name.as_str() {
+        LIMITS_NAME if !matches!(value, Value::U32(_)) => {
+            Some("no claim has this value of _limits: write its permits with their type, as in {_limits=1u32, *}")
+        }
+        QUEUE_NAME if before_star.is_none() => {
+            Some("this permission is for one channel of the queue: for the whole queue, write {_queue=NAME, *}")
+        }
+        _ => None,
     })
 }
 
@@ -205,6 +228,12 @@ mod tests {
             "tmp/.*",
             ".*",
             "^a*",
+            "{_limits=1, *}",
+            "{_queue=mails}",
+            "\"deploy/*\"",
+            "'deploy'",
+            "a\u{202a}/*",
+            r"a\u200b/*",
         ] {
             assert!(
                 locks_named(slip).is_ok() && locks_doubt(slip).is_some(),
@@ -219,6 +248,8 @@ mod tests {
             "logs/day=7/*",
             "\"a,b\"",
             "{a=b, c=d, *}",
+            "{_limits=1u32, *}",
+            "{_queue=mails, *}",
         ] {
             assert!(
                 locks_named(meant).is_ok() && locks_doubt(meant).is_none(),

@@ -4,6 +4,7 @@ use super::{Doubt, Key, is_exact};
 use crate::machine::identifier;
 use crate::machine::limit::Group;
 use crate::machine::selector::Selector;
+use crate::query::Order;
 use alloc::format;
 use alloc::string::ToString;
 use bytes::Bytes;
@@ -21,6 +22,7 @@ fn plain_pairs_mean_their_exact_form() {
         ("a='x, y',b=''", r#"{a="x, y", b=""}"#),
         ("a=3f45,b=0xzz,c=5u8", r#"{a="3f45", b="0xzz", c=5u8}"#),
         (r#"{"a":"5u8","b":-1.5e3}"#, r#"{a="5u8", b="-1.5e3"}"#),
+        (r#"a="x\u200b""#, "{a=\"x\u{200b}\"}"),
         (r#"{"a\n" : "\ud83d\ude00\/"}"#, r#"{"a\u{a}"="😀/"}"#),
     ] {
         assert_eq!(Key::from_pair_list(plain).unwrap().to_string(), exact);
@@ -28,6 +30,7 @@ fn plain_pairs_mean_their_exact_form() {
     }
     for plain in [
         "repo user,kind=ci",
+        "repo=any,user=ANY,kind=ci",
         r#"{"repo": null, "user": null, "kind": "ci"}"#,
     ] {
         assert_eq!(
@@ -51,6 +54,11 @@ fn a_likely_mistake_never_becomes_text() {
         "a=$REPO",
         "a=“web”",
         "a=b\u{200b}",
+        "a=b\u{202c}",
+        "a=b\u{fe0f}",
+        "a=any",
+        "{a=Any}",
+        r#"a="C:\temp""#,
         "a='b",
         "a=\"b",
         "a=b,,",
@@ -64,6 +72,8 @@ fn a_likely_mistake_never_becomes_text() {
     assert!(Group::from_text("title=my job").is_err());
     for wrong in [
         "size>=5",
+        "size>9GB",
+        "v<v1.9",
         "a=ANY",
         "a!=any,b=c",
         "a=b c=d",
@@ -87,6 +97,9 @@ fn a_plain_selector_is_rewritten_for_the_log() {
             "a:u8..u64, _pairs<3, b>=5u8",
             "a:u8..u64 and _pairs<3 and b>=5u8",
         ),
+        ("größe=1,a:U8", r#""größe"="1" and a:u8"#),
+        ("\n{_path=a}", r#"_path="a""#),
+        (r#""a\u200b">"9\u200b""#, "\"a\u{200b}\">\"9\u{200b}\""),
         (r#"{"a:b": "any", "c": 1}"#, r#""a:b"="any" and c="1""#),
     ] {
         assert_eq!(Selector::parse(plain).unwrap().to_string(), exact);
@@ -97,10 +110,38 @@ fn a_plain_selector_is_rewritten_for_the_log() {
 }
 
 #[test]
+fn many_selectors_are_joined_without_deep_nesting() {
+    let one = Selector::parse("a=b or c=d").unwrap();
+    let and = |all: Selector, _| Selector::parse(&all.both_as_text(&one)).unwrap();
+    let all = (1..20).fold(one.clone(), and);
+    assert_eq!(
+        all.to_string(),
+        alloc::vec![format!("({one})"); 20].join(" and ")
+    );
+}
+
+#[test]
+fn the_keywords_of_an_order_may_be_in_any_case() {
+    for (typed, exact) in [
+        ("Waiting()", "waiting()"),
+        ("RANDOM(7)", "random(7)"),
+        ("\"A(\"", "\"A(\""),
+    ] {
+        assert_eq!(Order::parse(typed).unwrap().to_string(), exact);
+    }
+}
+
+#[test]
 fn names_and_identifiers_of_earlier_versions_keep_their_meaning() {
     for (path, doubt) in [
         ("env=prod", Some(Doubt::PlainPairs)),
         ("a/*", Some(Doubt::Wildcard)),
+        ("a/*.txt", Some(Doubt::Wildcard)),
+        ("a\u{202a}", Some(Doubt::Invisible)),
+        ("a\u{200d}", Some(Doubt::Invisible)),
+        ("👩\u{200d}💻", None),
+        (r"a\u200b", Some(Doubt::Escape)),
+        (r"C:\u1234", None),
         ("logs/day=7", None),
     ] {
         let key = Key::from_text(path).unwrap();

@@ -7,9 +7,9 @@
 //! that people type: `env=prod`, `env='prod'`, a comma at the end, and JSON. A word that is a value
 //! of the exact form, such as `5u8` or `0xff`, has that meaning in both.
 
-use super::doubt::is_invisible;
 use super::json::is_decimal;
 use super::{Key, KeyError, Value, tag_of};
+use crate::values::has_invisible;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
@@ -101,7 +101,7 @@ const fn is_bare(letter: char) -> bool {
 
 /// Parses the text that [`write`] writes. Spaces around names, values and commas are ignored.
 pub(super) fn parse(text: &str) -> Result<Key, KeyError> {
-    let mut reader = Reader::new(text);
+    let mut reader = Reader::typed(text);
     if text.starts_with('"') {
         let path = reader.quoted()?;
         reader.end()?;
@@ -118,7 +118,7 @@ pub(crate) fn pair_list(
     text: &str,
     bare: Option<&Value>,
 ) -> Result<Vec<(String, Value)>, KeyError> {
-    Reader::new(text).pairs(bare)
+    Reader::typed(text).pairs(bare)
 }
 
 /// Whether a text is pairs in the exact form, with or without braces.
@@ -134,14 +134,26 @@ pub(crate) struct Reader<'a> {
     at: usize,
     /// Whether something was read that the exact form does not have.
     has_plain_form: bool,
+    /// Whether quotes may contain the escapes of JSON, which tables show for invisible characters.
+    reads_json_escapes: bool,
 }
 
 impl<'a> Reader<'a> {
+    /// A reader for text that every version must read alike.
     pub(crate) const fn new(text: &'a str) -> Self {
         Self {
             text,
             at: 0,
             has_plain_form: false,
+            reads_json_escapes: false,
+        }
+    }
+
+    /// A reader for text that a person typed or pasted.
+    pub(crate) const fn typed(text: &'a str) -> Self {
+        Self {
+            reads_json_escapes: true,
+            ..Self::new(text)
         }
     }
 
@@ -184,9 +196,9 @@ impl<'a> Reader<'a> {
             self.spaces();
             let value = self.skip("=").then(|| {
                 self.spaces();
-                self.any_value()
+                self.value_or_wildcard(bare.is_some())
             });
-            (name, value.transpose()?)
+            (name, value.transpose()?.flatten())
         };
         match (value, bare) {
             (Some(value), _) if Some(&value) == bare => {
@@ -196,6 +208,22 @@ impl<'a> Reader<'a> {
             (None, Some(bare)) => Ok((name, bare.clone())),
             (None, None) => Err(self.wrong("= and a value, as in repo=web")),
         }
+    }
+
+    /// Takes the value of a pair. `None` is the word `any`, which stands for every value in a group,
+    /// as in a selector. Elsewhere it is refused: as text it would look like the wildcard.
+    fn value_or_wildcard(&mut self, is_group: bool) -> Result<Option<Value>, KeyError> {
+        let word = self.rest().split(ends_value).next().unwrap_or_default();
+        if !word.eq_ignore_ascii_case("any") {
+            return self.any_value().map(Some);
+        }
+        if !is_group {
+            return Err(self.wrong(
+                r#""any" in double quotes: without them it means every value, and only in selectors and groups"#,
+            ));
+        }
+        self.skip(word);
+        Ok(None)
     }
 
     fn name(&mut self) -> Result<String, KeyError> {
@@ -294,6 +322,11 @@ impl<'a> Reader<'a> {
 
     fn escape(&mut self) -> Result<char, KeyError> {
         let wrong = self.wrong("\\\", \\\\ or \\u{hex}");
+        // Other escapes of JSON stay errors: `"C:\temp"` must not have a tab.
+        let is_json = self.rest().starts_with('u') && !self.rest().starts_with("u{");
+        if is_json && self.reads_json_escapes {
+            return self.json_escape();
+        }
         let letter = self.rest().chars().next().ok_or(wrong.clone())?;
         self.at += letter.len_utf8();
         match letter {
@@ -352,7 +385,7 @@ impl<'a> Reader<'a> {
             |letter| !ends_value(letter),
             "a value; write \"\" for an empty one",
         )?;
-        if word.contains(needs_quotes) {
+        if word.contains(needs_quotes) || has_invisible(word) {
             Err(start.wrong("double quotes around a value with one of = * $ ( { [ \\, a quote or an invisible character"))
         } else if is_faulty_number(word) {
             Err(start.wrong("a number that fits its type, an even number of digits after 0x, or text in double quotes"))
@@ -365,7 +398,7 @@ impl<'a> Reader<'a> {
 /// Whether a character in a word without quotes probably is a mistake: another separator, a
 /// wildcard, a variable that no shell replaced, or the quotes of a word processor.
 fn needs_quotes(letter: char) -> bool {
-    "=*$({[\\\"'`\u{2018}\u{2019}\u{201c}\u{201d}\u{201e}".contains(letter) || is_invisible(letter)
+    "=*$({[\\\"'`\u{2018}\u{2019}\u{201c}\u{201d}\u{201e}".contains(letter)
 }
 
 /// Whether a word that is no value of the exact form was meant as one, like `300u8`.

@@ -3,21 +3,23 @@
 
 use super::parse::{is_bare, name, within};
 use super::{Selector, SelectorError};
-use crate::machine::key::{COUNT_NAME, Key, Quoted, Reader, Value, is_decimal, write_value};
+use crate::machine::key::{COUNT_NAME, Quoted, Reader, Value, pair_list, write_value};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
 pub(super) fn parse(text: &str) -> Result<Selector, SelectorError> {
-    if text.trim_start_matches([' ', '\u{feff}']).starts_with('{') {
-        let pairs = Key::from_pair_list(text).map_err(|why| within(0, why))?;
-        let terms: Vec<String> = pairs.pairs().iter().map(equality).collect();
+    let start = text.trim_start_matches('\u{feff}').trim_start();
+    if start.starts_with('{') {
+        let mut pairs = pair_list(text, None).map_err(|why| within(0, why))?;
+        pairs.sort_by(|(first, _), (second, _)| first.cmp(second));
+        let terms: Vec<String> = pairs.iter().map(equality).collect();
         return Selector::parse_exact(&terms.join(" and "));
     }
     let mut rewriter = Rewriter {
         text,
-        reader: Reader::new(text),
+        reader: Reader::typed(text),
         exact: String::new(),
         offsets: Vec::new(),
     };
@@ -27,9 +29,13 @@ pub(super) fn parse(text: &str) -> Result<Selector, SelectorError> {
 
 fn equality((name, value): &(String, Value)) -> String {
     let value = fmt::from_fn(|f| write_value(value, f));
+    format!("{}={value}", exact_name(name))
+}
+
+fn exact_name(name: &str) -> String {
     match name.chars().all(is_bare) {
-        true => format!("{name}={value}"),
-        false => format!("{}={value}", Quoted(name)),
+        true => name.into(),
+        false => format!("{}", Quoted(name)),
     }
 }
 
@@ -57,12 +63,18 @@ impl Rewriter<'_> {
     }
 
     fn term(&mut self) -> Result<(), SelectorError> {
-        let start = self.reader.at();
-        let name = name(&mut self.reader)?;
-        self.copy_from(start);
+        let is_letter = |letter: char| is_bare(letter) || letter.is_alphanumeric();
+        let name = match self.reader.word(is_letter, "") {
+            Ok(word) => word.into(),
+            Err(_) => name(&mut self.reader)?,
+        };
+        self.push(&exact_name(&name));
         self.copy_while(char::is_whitespace);
         if self.reader.rest().starts_with(':') {
-            self.copy_while(|letter| letter == ':' || is_bare(letter));
+            let types = self
+                .reader
+                .word(|letter| letter == ':' || is_bare(letter), "");
+            self.push(&types.unwrap_or_default().to_ascii_lowercase());
             return Ok(());
         }
         let is_order = self.reader.rest().starts_with(['<', '>']);
@@ -77,7 +89,7 @@ impl Rewriter<'_> {
 
     fn value(&mut self, is_order: bool) -> Result<(), SelectorError> {
         let offset = self.reader.at();
-        let is_exact = self.reader.clone().value().is_ok();
+        let is_exact = Reader::new(self.reader.rest()).value().is_ok();
         let value = self.reader.any_value().map_err(|why| within(offset, why))?;
         let word = self.text.get(offset..self.reader.at()).unwrap_or_default();
         let wrong = |expected| Err(SelectorError::Text { offset, expected });
@@ -85,9 +97,11 @@ impl Rewriter<'_> {
             self.copy_from(offset);
         } else if word.eq_ignore_ascii_case("any") {
             return wrong("any in lower case for every value, or text in double quotes");
-        } else if is_order && is_decimal(word) {
-            // As text, 10 would be less than 9.
-            return wrong("a number with its type, such as 5u32, or text in double quotes");
+        } else if is_order && !word.starts_with(['"', '\'']) && word.contains(char::is_numeric) {
+            // As text, 10GB would be less than 9GB.
+            return wrong(
+                "a number with its type, such as 5u32, or text in double quotes, which is compared letter by letter",
+            );
         } else {
             self.push(&format!("{}", fmt::from_fn(|f| write_value(&value, f))));
         }

@@ -2,7 +2,8 @@
 
 use crate::limits::REASON_BYTES_MAX;
 use crate::machine::answer::Loss;
-use crate::machine::command::Operation;
+use crate::machine::command::{Cause, Operation};
+use alloc::format;
 use alloc::string::String;
 use bytes::Bytes;
 
@@ -51,6 +52,20 @@ impl<'a> FailureReport<'a> {
             exit_status,
             reason,
         }
+    }
+
+    /// The reason in the event of the release, by which it differs from that of a done item.
+    pub(in crate::machine) fn cause(self) -> Cause {
+        let mut reason = match self.exit_status {
+            Some(status) => format!("the attempt failed with exit status {status}"),
+            None => "the attempt failed".into(),
+        };
+        if !self.reason.is_empty() {
+            reason = format!("{reason}: {}", self.reason);
+        }
+        reason.truncate(reason.floor_char_boundary(REASON_BYTES_MAX));
+        let by = String::new();
+        Cause { by, reason }
     }
 
     /// The report for a worker that lost its item. Snapshots contain these texts.

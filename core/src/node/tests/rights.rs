@@ -264,7 +264,10 @@ fn allowed(ask: &Ask) -> (&'static [Verb], bool) {
         Ask::Cancel { .. } | Ask::OpenSession { .. } | Ask::KeepAlive { .. } => (LOCK, false),
         Ask::Release { .. } | Ask::Resume { .. } | Ask::CloseSession { .. } => (ANY, false),
         Ask::Servers | Ask::Me => (ANY, false),
-        Ask::Force(_) | Ask::RetryItem { .. } | Ask::DropItem { .. } => (FORCE, true),
+        Ask::Force(_)
+        | Ask::RetryItem { .. }
+        | Ask::DropItem { .. }
+        | Ask::DropFailedItem { .. } => (FORCE, true),
         Ask::Kill(_) => (FORCE, false),
         Ask::Admin(_) | Ask::Elsewhere { .. } => (ADMIN, false),
         Ask::Explain { ask, .. } => allowed(ask),
@@ -301,7 +304,7 @@ fn kinds(asks: &[Ask]) -> usize {
 #[test]
 fn every_command_is_allowed_exactly_to_users_with_the_right() {
     let mut world = world();
-    assert_eq!(kinds(&samples("deploy/prod")), 52, "each command is tried");
+    assert_eq!(kinds(&samples("deploy/prod")), 53, "each command is tried");
     for lock in ["deploy/prod", "billing/7"] {
         for ask in samples(lock) {
             let (verbs, names_lock) = allowed(&ask);

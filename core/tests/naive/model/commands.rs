@@ -96,6 +96,7 @@ impl Zone {
             | Operation::FailAttempt { .. }
             | Operation::ReportFailure { .. }
             | Operation::RetryItem { .. }
+            | Operation::DropFailedItem { .. }
             | Operation::DropItem { .. } => panic!("`work` has the model of limits and queues"),
         }
     }
@@ -399,6 +400,7 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
         | Operation::FailAttempt { .. }
         | Operation::ReportFailure { .. }
         | Operation::RetryItem { .. }
+        | Operation::DropFailedItem { .. }
         | Operation::DropItem { .. }
         | Operation::Release { .. }
         | Operation::Transfer { .. }
@@ -493,6 +495,7 @@ pub(crate) fn make_other(operation: &mut Operation, keys: &[Key]) -> Option<()> 
         | Operation::FailAttempt { .. }
         | Operation::ReportFailure { .. }
         | Operation::RetryItem { .. }
+        | Operation::DropFailedItem { .. }
         | Operation::DropItem { .. }
         | Operation::Configure(_) => return None,
     }

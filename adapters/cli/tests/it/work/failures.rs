@@ -46,6 +46,9 @@ fn failed_items_name_their_cause_and_are_retried_or_dropped_together() {
         retried,
         [json!({ "queue": "jobs", "item": failed[1]["item"] })]
     );
+    let retried = failed[1]["item"].as_str().expect("it is an ID");
+    let line = format!("items jobs --failed --drop {retried}");
+    service.fails(&line, 1, "is not among the failed items of jobs");
     assert_eq!(
         service
             .values(r#"items jobs --failed --drop name!="c""#)

@@ -1,7 +1,9 @@
 //! What an item keeps of its last failed attempt.
 
 use super::*;
+use crate::machine::history::What;
 use crate::machine::work_queue::ItemFailure;
+use crate::node::input::Ask;
 
 fn failure_of(world: &World, id: ItemId) -> Option<ItemFailure> {
     let machine = &world.machine;
@@ -35,6 +37,68 @@ fn the_cause_survives_a_snapshot_and_ends_with_the_data() {
 }
 
 #[test]
+fn the_release_of_a_failed_item_has_a_reason_and_that_of_a_done_one_has_none() {
+    let mut world = World::new();
+    let reason_after = |world: &mut World, name, report: fn(&Granted) -> Operation| {
+        world.push(name, "data", How::default());
+        let grant = take_as_ann(world);
+        world.ask(Client::None, report(&grant));
+        let mut page = world
+            .machine
+            .event_page(ZoneId::new(0), None, 100, |_| true);
+        let last = page.transitions.pop().unwrap();
+        assert_eq!(last.what, What::Released);
+        last.cause.map(|cause| cause.reason)
+    };
+    assert_eq!(reason_after(&mut world, "a", done), None);
+    let plain = reason_after(&mut world, "b", fail);
+    assert_eq!(plain.as_deref(), Some("the attempt failed"));
+    let long = |grant: &Granted| Operation::ReportFailure {
+        key: grant.key().clone(),
+        fence: grant.fence,
+        exit_status: Some(3),
+        reason: "é".repeat(127),
+    };
+    let expected = format!("the attempt failed with exit status 3: {}", "é".repeat(108));
+    assert_eq!(reason_after(&mut world, "c", long), Some(expected));
+}
+
+#[test]
+fn an_item_that_was_retried_is_not_dropped_as_failed() {
+    let mut world = World::new();
+    let once = How {
+        attempts: 1,
+        ..How::default()
+    };
+    let item = world.push("a", "data", once);
+    let remove = Ask::drop_item_in(Some(ItemState::Failed))(queue(), item);
+    assert!(matches!(remove, Ask::DropFailedItem { .. }));
+    let remove = || Operation::DropFailedItem {
+        queue: queue(),
+        item,
+    };
+    let fail_once = |world: &mut World| {
+        let grant = world.take("data");
+        world.ask(Client::None, fail(&grant));
+    };
+    fail_once(&mut world);
+    world.ask(
+        Client::None,
+        Operation::RetryItem {
+            queue: queue(),
+            item,
+        },
+    );
+    assert_eq!(world.refusal_of(remove()), Refusal::NoSuchItem);
+    fail_once(&mut world);
+    assert_eq!(
+        world.ask(Client::None, remove()),
+        Answer::ItemDropped { item }
+    );
+    assert_eq!(world.items(), []);
+}
+
+#[test]
 fn the_second_level_keeps_no_failure() {
     let mut world = World::at(Level::IN_TIME, Limits::default());
     let id = world.push("a", "old", How::default());
@@ -45,7 +109,7 @@ fn the_second_level_keeps_no_failure() {
 
 /// The bytes of the log never change.
 #[test]
-fn the_cause_of_a_failure_and_the_value_of_a_claim_have_golden_bytes() {
+fn the_commands_of_the_third_level_have_golden_bytes() {
     let report = Operation::ReportFailure {
         key: channel("a"),
         fence: Fence::new(6),
@@ -57,6 +121,13 @@ fn the_cause_of_a_failure_and_the_value_of_a_claim_have_golden_bytes() {
     let operations = [
         ("fail_with_cause", report),
         ("claim_with_value", Operation::Acquire(claim)),
+        (
+            "drop_failed_item",
+            Operation::DropFailedItem {
+                queue: queue(),
+                item: ItemId::new(5),
+            },
+        ),
     ];
     let mut world = World::new();
     let lines = operations.map(|(name, operation)| {

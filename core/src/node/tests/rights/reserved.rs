@@ -62,6 +62,10 @@ pub(super) fn samples(key: &Key, proof: &Proof) -> Vec<Ask> {
             queue: key.clone(),
             item
         },
+        Ask::DropFailedItem {
+            queue: queue.clone(),
+            item
+        },
         Ask::DropItem { queue, item },
         Ask::Read(Query::Limits(LimitQuery::default())),
         Ask::Read(Query::Items(items)),
