@@ -74,6 +74,12 @@ pub fn is_unbounded(text: &str) -> bool {
     matches!(&*keyword(text), "none" | "forever" | "unlimited" | "never")
 }
 
+/// Whether a text is one of the words for the longest wait. `none` and `never` could also mean no
+/// wait at all.
+pub fn is_longest_wait(text: &str) -> bool {
+    matches!(&*keyword(text), "forever" | "unlimited")
+}
+
 /// Quotes a text as one word of a shell.
 pub fn quoted(word: &str) -> String {
     format!("'{}'", word.replace('\'', r"'\''"))

@@ -17,7 +17,9 @@
 //! golden bytes.
 
 use crate::ids::ZoneId;
-use crate::limits::{KEY_BYTES_MAX, KEY_PAIRS_MAX, NAME_BYTES_MAX, VALUE_BYTES_MAX};
+use crate::limits::{
+    KEY_BYTES_MAX, KEY_PAIRS_MAX, NAME_BYTES_MAX, TAGS_BYTES_MAX, VALUE_BYTES_MAX,
+};
 use crate::pairs::STRING;
 use alloc::borrow::Cow;
 use alloc::string::String;
@@ -113,6 +115,9 @@ pub enum KeyError {
         /// Its length in canonical bytes.
         len: usize,
     },
+    /// A set of labels or taints is too long.
+    #[error("a set of labels or taints can have at most {TAGS_BYTES_MAX} bytes")]
+    TagsTooLong,
     /// There are too many pairs.
     #[error("the set has {count} pairs; the maximum is {KEY_PAIRS_MAX}")]
     TooManyPairs {

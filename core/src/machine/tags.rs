@@ -29,7 +29,18 @@ impl Tags {
         if pairs.is_empty() {
             return Ok(Self::NONE);
         }
-        Self::parse(Key::from_pairs(pairs)?.bytes().clone())
+        Self::of_key(Key::from_pairs(pairs))
+    }
+
+    /// What is too long for a key is refused with the smaller maximum of a set.
+    fn of_key(key: Result<Key, KeyError>) -> Result<Self, KeyError> {
+        use KeyError::{NameTooLong, TooLong, ValueTooLong};
+        match key {
+            Err(NameTooLong { .. } | ValueTooLong { .. } | TooLong { .. }) => {
+                Err(KeyError::TagsTooLong)
+            }
+            key => Self::parse(key?.bytes().clone()),
+        }
     }
 
     /// Checks untrusted bytes: only the canonical form is accepted. Copies nothing.
@@ -48,7 +59,7 @@ impl Tags {
             return Ok(());
         }
         if bytes.len() > TAGS_BYTES_MAX {
-            return Err(KeyError::TooLong { len: bytes.len() });
+            return Err(KeyError::TagsTooLong);
         }
         Key::check(bytes)?;
         if RawPair::all(bytes).any(|pair| pair.name.starts_with(b"_")) {
@@ -65,7 +76,7 @@ impl Tags {
     pub fn from_text(text: &str) -> Result<Self, KeyError> {
         match text.trim() {
             "" | "{}" => Ok(Self::NONE),
-            _ => Self::parse(Key::from_pair_list(text)?.bytes().clone()),
+            _ => Self::of_key(Key::from_pair_list(text)),
         }
     }
 

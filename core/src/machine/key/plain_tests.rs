@@ -41,6 +41,29 @@ fn plain_pairs_mean_their_exact_form() {
 }
 
 #[test]
+fn json_may_give_a_value_its_type() {
+    for (json, exact) in [
+        (r#"{"a": {"type": "u8", "value": 5}}"#, "{a=5u8}"),
+        (r#"{"a": {"value": "-5", "type": "I64",}}"#, "{a=-5i64}"),
+        (r#"{"a": {"type": "bytes", "value": "00ff"}}"#, "{a=0x00ff}"),
+        (r#"{"a": {"Type": 12, "Data": 1.5}}"#, "{a=1.5f64}"),
+        (
+            r#"{ "KeyValues": {"a": {"DataType": 12, "Value": "}"}}, }"#,
+            r#"{a="}"}"#,
+        ),
+        (
+            r#"{"KeyValues": {"type": "u8", "value": 5}}"#,
+            "{KeyValues=5u8}",
+        ),
+    ] {
+        assert_eq!(Key::from_pair_list(json).unwrap().to_string(), exact);
+        assert!(!is_exact(json), "{json}");
+    }
+    let group = Group::from_text(r#"{"a": {"Type": 1024}, "b": {"Type": 1024, "Data": null}}"#);
+    assert_eq!(group.unwrap().to_string(), "a, b");
+}
+
+#[test]
 fn a_likely_mistake_never_becomes_text() {
     for wrong in [
         "a=",
@@ -64,7 +87,12 @@ fn a_likely_mistake_never_becomes_text() {
         "a=b,,",
         r#"{"a":null}"#,
         r#"{"a":b}"#,
-        r#"{"a":{"type":"u8","value":5}}"#,
+        r#"{"a":{"type":"u8","value":300}}"#,
+        r#"{"a":{"type":"u8","value":5,"value":6}}"#,
+        r#"{"a":{"type":"string","value":5}}"#,
+        r#"{"a":{"Type":1024}}"#,
+        r#"{"KeyValues":{"type":"u8","value":300}}"#,
+        r#"{"KeyValues":{"a":{"Type":1,"Data":5}},"b":"c"}"#,
         r#"{"a":"\ud83d"}"#,
     ] {
         assert!(Key::from_pair_list(wrong).is_err(), "{wrong}");

@@ -7,7 +7,7 @@
 //! that people type: `env=prod`, `env='prod'`, a comma at the end, and JSON. A word that is a value
 //! of the exact form, such as `5u8` or `0xff`, has that meaning in both.
 
-use super::json::is_decimal;
+use super::json::{is_decimal, rule_check};
 use super::{Key, KeyError, Value, tag_of};
 use crate::values::has_invisible;
 use alloc::string::String;
@@ -118,7 +118,8 @@ pub(crate) fn pair_list(
     text: &str,
     bare: Option<&Value>,
 ) -> Result<Vec<(String, Value)>, KeyError> {
-    Reader::typed(text).pairs(bare)
+    let mut reader = rule_check(text).unwrap_or_else(|| Reader::typed(text));
+    reader.pairs(bare)
 }
 
 /// Whether a text is pairs in the exact form, with or without braces.
@@ -284,7 +285,7 @@ impl<'a> Reader<'a> {
         is_it
     }
 
-    fn end(&mut self) -> Result<(), KeyError> {
+    pub(super) fn end(&mut self) -> Result<(), KeyError> {
         self.spaces();
         if self.rest().is_empty() {
             Ok(())
@@ -415,7 +416,7 @@ fn ends_value(letter: char) -> bool {
     matches!(letter, ',' | '}' | ')') || letter.is_whitespace()
 }
 
-fn bytes_of(hex: &str) -> Option<Vec<u8>> {
+pub(super) fn bytes_of(hex: &str) -> Option<Vec<u8>> {
     if !hex.len().is_multiple_of(2) || !hex.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return None;
     }

@@ -57,6 +57,22 @@ impl Group {
         pairs.map(|(name, value)| (name, given(value))).collect()
     }
 
+    /// The warning for an override with this group, if one of its names may be mistyped: it gives a
+    /// value to a name that its limit lacks, and none to a name that its limit has.
+    pub fn doubt_as_override_of(&self, limit: &Self) -> Option<String> {
+        let (own, of_limit) = (self.pairs(), limit.pairs());
+        let is_of_limit = |name: &String| of_limit.iter().any(|(it, _)| it == name);
+        let mut with_value = own.iter().filter(|(_, value)| value.is_some());
+        let (extra, _) = with_value.find(|(name, _)| !is_of_limit(name))?;
+        let mut without_value = own.iter().filter(|(_, value)| value.is_none());
+        without_value.any(|(name, _)| is_of_limit(name)).then(|| {
+            alloc::format!(
+                "{extra:?} is not in the limit's group {{{limit}}}, so the override applies only to \
+                 claims that have all of {{{self}}}: check its spelling"
+            )
+        })
+    }
+
     pub(crate) const fn from_key(key: Key) -> Self {
         Self(key)
     }

@@ -28,9 +28,15 @@ fn what_is_no_set_of_pairs_is_refused() {
     assert!(text("deploy/prod").is_err_and(|why| why != KeyError::Reserved));
     assert_eq!(text("_a=1u8"), Err(KeyError::Reserved));
     assert!(matches!(text("{a=1u8, a=2u8}"), Err(KeyError::Duplicate)));
-    let long = "x".repeat(TAGS_BYTES_MAX);
-    let pairs = [("a", Value::String(long))];
-    assert!(matches!(Tags::of(&pairs), Err(KeyError::TooLong { .. })));
+    for len in [TAGS_BYTES_MAX, 20 * TAGS_BYTES_MAX] {
+        let long = "x".repeat(len);
+        assert_eq!(
+            text(&alloc::format!("a={long}")),
+            Err(KeyError::TagsTooLong)
+        );
+        let pairs = [("a", Value::String(long))];
+        assert_eq!(Tags::of(&pairs), Err(KeyError::TagsTooLong));
+    }
     assert!(Tags::parse(Bytes::from_static(b"a")).is_err());
 }
 
