@@ -164,7 +164,7 @@ fn what_a_table_shows_can_be_pasted() {
         let token = service.good(&["acquire", name, "--ttl", "1h"]);
         let shown = cell(&service.line("ls"), 0);
         assert!(shown.is_ascii(), "{shown}");
-        service.good(&["release", &shown, token.trim()]);
+        service.good(&["release", &shown, "--token", token.trim()]);
     }
     service.good(&["user", "add", "ci", "--allow", "lock x\u{200b}/*"]);
     let shown = cell(&service.line("user ls"), 2);
@@ -175,12 +175,12 @@ fn what_a_table_shows_can_be_pasted() {
 #[test]
 fn a_value_never_goes_to_another_lock_unnoticed() {
     let service = Service::start();
-    let notices = service.notices("acquire web --and config --value x");
+    let notices = service.notices("acquire web --and shared:config --value x");
     assert!(
         notices.contains("--value was written on config"),
         "{notices}"
     );
-    let notices = service.notices("acquire app --and db --value x");
+    let notices = service.notices("acquire app --and shared:db --value x");
     assert!(!notices.contains("warning"), "{notices}");
     let claim = json!({"all": [{"lock": "b"}, {"lock": "a"}], "value": "x"});
     let detail = service.post("/v1/locks", &claim)["detail"].to_string();
@@ -192,7 +192,7 @@ fn a_wait_with_limits_is_in_the_history_of_its_lock() {
     let service = Service::start();
     service.line("acquire deploy --ttl 1h");
     let claim = words("acquire deploy --limits repo=web --wait 50ms");
-    assert_eq!(service.run(&claim).status.code(), Some(73));
+    assert_eq!(service.run(&claim).status.code(), Some(124));
     let events = service.values("history deploy");
     let events: Vec<&Value> = events.iter().map(|it| &it["event"]).collect();
     assert_eq!(events, ["granted", "waits", "left"]);
