@@ -6,7 +6,7 @@ use crate::args::{
     ttl,
 };
 use crate::exit::Exit;
-use crate::lock_commands::{explained, not_acquired, proved, service};
+use crate::lock_commands::{explained, lost_or, not_acquired, proved, service, with_holders};
 use crate::print::{self, line};
 use clap::Args;
 use std::time::Duration;
@@ -91,7 +91,8 @@ pub(crate) async fn renew(renew: &RenewArgs) -> Result<(), Exit> {
         let ttl_ms = ttl.map(print::millis);
         return explained(&client, Ask::Renew { proof, ttl_ms }, renew.view.output).await;
     }
-    let renewal = client.renew_following(proof, ttl, renew.follows).await?;
+    let renewal = client.renew_following(proof, ttl, renew.follows).await;
+    let renewal = renewal.map_err(|error| lost_or(&error, with_holders))?;
     print::renewed(&renew.grant.name, &renewal, renew.view.output)
 }
 
@@ -110,7 +111,7 @@ async fn convert(
         return explained(client, ask, output).await;
     }
     let converted = client.convert(proof, parts.clone(), wait).await;
-    match converted.map_err(|error| not_acquired(&error))? {
+    match converted.map_err(|error| lost_or(&error, not_acquired))? {
         Some((grant, proof)) => print::grant(&grant, &proof.text(), output),
         None => print::converted(&parts, fence, output),
     }

@@ -24,13 +24,13 @@ pub(crate) enum Code {
     Stopped = 70,
     /// A port or a data directory is in use, or another system call failed.
     System = 71,
-    /// The lock, permit or item is not available now.
+    /// The lock, permit or item is not available now, the zone is closed, or a quota is used up.
     NotAcquired = 73,
     /// The lock was lost, or may have been.
     Lost = 74,
     /// No server answers, or none can serve the request.
     NoService = 75,
-    /// The cluster refused the API key, a permission is missing, or this server is no member.
+    /// The API key is missing or was refused, a permission is missing, or this server is no member.
     NotPermitted = 77,
     /// The configuration is wrong.
     Config = 78,

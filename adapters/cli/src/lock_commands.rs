@@ -211,7 +211,7 @@ pub(crate) async fn release(release: &ReleaseArgs) -> Result<(), Exit> {
     }
     if let Some(to) = to {
         let handed = client.transfer(proof, to).await;
-        handed.map_err(|error| with_holders(&error))?;
+        handed.map_err(|error| lost_or(&error, with_holders))?;
         return print::line("Transferred.");
     }
     let (key, fence) = (proof.key.clone(), proof.fence);
@@ -315,6 +315,15 @@ pub(crate) fn not_acquired(error: &Error) -> Exit {
     exit
 }
 
+/// The error for a request with a token. `other` describes all refusals but that of a grant which has
+/// ended.
+pub(crate) fn lost_or(error: &Error, other: fn(&Error) -> Exit) -> Exit {
+    match error.is(codes::NOT_HELD) {
+        true => Exit::new(Code::Lost, with_holders(error)),
+        false => other(error),
+    }
+}
+
 /// The error for a refused request, with the holders of the lock.
 pub(crate) fn with_holders(error: &Error) -> Exit {
     let by = error.rejection().map(|no| no.by.as_slice());
@@ -346,6 +355,7 @@ fn refused(error: &Error) -> Exit {
         Error::Key(_) | Error::Options(_) | Error::Failed(Failed::Invalid(_)) => Code::Usage,
         _ if USAGE.iter().any(|code| error.is(*code)) => Code::Usage,
         _ if error.is(codes::UNAUTHENTICATED) || error.is(codes::FORBIDDEN) => Code::NotPermitted,
+        _ if error.is(codes::ZONE_CLOSED) || error.is(codes::QUOTA) => Code::NotAcquired,
         _ => Code::Refused,
     };
     let message = match error {
@@ -378,17 +388,16 @@ pub(crate) fn outlast(error: &Error) -> Result<(), Exit> {
 
 const NOT_OF_THIS_LOCK: &str = "the token belongs to another lock or to another --key";
 
-/// Refusals that mean "not available now": the same claim can succeed once other clients or an
-/// operator have acted. Scripts take them for a normal outcome, so no lasting error may be here.
-const UNAVAILABLE: [codes::Code; 12] = [
+/// Refusals of a claim that mean "not available now", as a closed zone and a full quota do for any
+/// request: it can succeed once other clients or an operator have acted. Scripts take them for a
+/// normal outcome, so no lasting error may be here.
+const UNAVAILABLE: [codes::Code; 10] = [
     codes::HELD,
     codes::HAS_CAPACITY,
     codes::NO_PERMITS,
     codes::LIMITED,
     codes::TAINTED,
     codes::NO_ITEM,
-    codes::ZONE_CLOSED,
-    codes::QUOTA,
     codes::TOO_FAST,
     codes::CANCELLED,
     codes::CONVERTING,

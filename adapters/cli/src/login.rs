@@ -16,6 +16,7 @@ use tenure_client::Options;
 use tenure_core::values::{Address, bare};
 use tenure_rt::net::Dialer;
 use tenure_rt::spawn;
+use tenure_rt::tls::is_foreign;
 use tenure_server::ask::{Ask, ask_at, text_at};
 
 /// The message for a text that does not have the form of an API key.
@@ -111,7 +112,12 @@ pub(crate) async fn login(login: &LogIn) -> Result<(), Exit> {
         if status != 200 {
             let why = answer["detail"].as_str();
             let why = why.unwrap_or("it refuses the API key");
-            return Err(Exit::refused(format!("{at}: {why}")));
+            let code = match status {
+                401 | 403 => Code::NotPermitted,
+                429 | 503 => Code::NoService,
+                _ => Code::Refused,
+            };
+            return Err(Exit::new(code, format!("{at}: {why}")));
         }
         Ok(answer)
     };
@@ -153,11 +159,16 @@ async fn sort_ports(dialer: &Dialer, given: &[String]) -> Result<(String, Vec<St
         .iter()
         .filter_map(|at| Address::parse(at).ok()?.below());
     http.extend(below.map(String::from));
-    let mut failures = Vec::new();
+    let (mut failures, mut code) = (Vec::new(), Code::NoService);
     for at in http {
         match ask_at(dialer, &at, &Ask::get("/healthz")).await {
             Ok(_) => return Ok((at, native)),
-            Err(error) => failures.push(format!("{at}: {error}")),
+            Err(error) => {
+                if is_foreign(&error) {
+                    code = Code::NotPermitted;
+                }
+                failures.push(format!("{at}: {error}"));
+            }
         }
     }
     if !native.is_empty() {
@@ -166,7 +177,7 @@ async fn sort_ports(dialer: &Dialer, given: &[String]) -> Result<(String, Vec<St
             "{native} is the native port; add the HTTP address: tenure login {native},HOST:PORT"
         ));
     }
-    Err(Exit::new(Code::NoService, failures.join("; ")))
+    Err(Exit::new(code, failures.join("; ")))
 }
 
 /// The native addresses to save: the `given` ones or the one beside the HTTP address `at`, which may be those of a

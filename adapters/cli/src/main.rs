@@ -113,9 +113,9 @@ fn ended(done: Result<ExitCode, Exit>, endpoints: Option<Vec<String>>) -> ExitCo
         if exit.code == Code::NoService
             && !exit.has_reason
             && let Some(endpoints) = endpoints
-            && let Ok(why) = tenure_rt::block_on(reach::why(&endpoints))
+            && let Ok(diagnosed) = tenure_rt::block_on(reach::diagnose(&exit.message, &endpoints))
         {
-            exit.message += &format!(": {why}");
+            exit = diagnosed;
         }
         end(&exit)
     })

@@ -2,6 +2,7 @@
 
 use crate::access;
 use crate::args::DEFAULT_ENDPOINTS;
+use crate::exit::{Code, Exit};
 use crate::login::Login;
 use crate::print::joined;
 use bytes::BytesMut;
@@ -13,7 +14,7 @@ use tenure_core::values::{Address, bare};
 use tenure_core::wire::client::{ClientConnection, ServerMessage};
 use tenure_rt::net::{Dialer, Stream};
 use tenure_rt::sync::mpsc;
-use tenure_rt::tls::User;
+use tenure_rt::tls::{User, is_foreign};
 use tenure_rt::{clock, spawn};
 use tenure_server::shell;
 
@@ -31,6 +32,9 @@ pub(crate) struct EndpointAnswer {
     pub(crate) is_http: bool,
     /// Whether nothing listens at the endpoint.
     is_refused: bool,
+    /// Whether the server there needs an API key and this process has none, or credentials of another
+    /// cluster.
+    lacks_credentials: bool,
 }
 
 /// Asks all endpoints at once for the servers of the cluster. A server without a leader answers
@@ -93,22 +97,28 @@ async fn ask_one(endpoint: String) -> EndpointAnswer {
     EndpointAnswer {
         answer: beside.answer.map_err(explained),
         cluster: beside.cluster,
+        lacks_credentials: beside.lacks_credentials,
         ..given
     }
 }
 
 async fn ask_port(endpoint: String) -> EndpointAnswer {
     let (mut is_refused, mut is_http, mut cluster) = (false, false, None);
+    let mut lacks_credentials = false;
     let answer = match access::dialer().dial(&endpoint, PATIENCE).await {
         Err(error) => {
             is_refused = error.kind() == ErrorKind::ConnectionRefused;
+            lacks_credentials = is_foreign(&error);
             Err(error.to_string())
         }
         Ok(stream) => match greeting(stream).await {
-            Greeting::WantsTls => Err(format!(
-                "uses TLS, and needs an API key: run `tenure login {}`, set TENURE_API_KEY, or add --root PATH with the server's data directory or configuration file",
-                shell::word(&endpoint)
-            )),
+            Greeting::WantsTls => {
+                lacks_credentials = true;
+                Err(format!(
+                    "uses TLS, and needs an API key: run `tenure login {}`, set TENURE_API_KEY, or add --root PATH with the server's data directory or configuration file",
+                    shell::word(&endpoint)
+                ))
+            }
             Greeting::Http => {
                 is_http = true;
                 Err("is a port for HTTP".to_owned())
@@ -126,6 +136,7 @@ async fn ask_port(endpoint: String) -> EndpointAnswer {
         cluster,
         is_http,
         is_refused,
+        lacks_credentials,
     }
 }
 
@@ -199,9 +210,19 @@ async fn discover_servers(endpoint: &str) -> Result<Servers, String> {
     })
 }
 
-/// Explains why no server answered, for each endpoint.
-pub(crate) async fn why(endpoints: &[String]) -> String {
+/// Adds the reason for each endpoint to the error that no server answered. If all servers that run
+/// need other credentials, a retry cannot help, and the exit code says so.
+pub(crate) async fn diagnose(error: &str, endpoints: &[String]) -> Exit {
     let answers = ask_each(endpoints).await;
+    let mut running = answers.iter().filter(|one| !one.is_refused).peekable();
+    let code = match running.peek().is_some() && running.all(|one| one.lacks_credentials) {
+        true => Code::NotPermitted,
+        false => Code::NoService,
+    };
+    Exit::new(code, format!("{error}: {}", why(endpoints, &answers))).with_reason()
+}
+
+fn why(endpoints: &[String], answers: &[EndpointAnswer]) -> String {
     if answers.iter().all(|one| one.is_refused) {
         let endpoints = endpoints.join(", ");
         let has_cluster = endpoints.replace(' ', "") != DEFAULT_ENDPOINTS

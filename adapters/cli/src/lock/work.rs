@@ -61,7 +61,7 @@ async fn hold_item(
     let holder = work.holder.clone();
     let holder = holder.unwrap_or_else(|| holder::of(wrapper, work.run.program()));
     let taken = select! { biased;
-        taken = next_item(request(&client, work).holder(&holder), work) => Some(taken?),
+        taken = next_item(&client, &holder, work) => Some(taken?),
         _ = supervisor.finished() => None,
     };
     let Some(mut taken) = taken else {
@@ -98,7 +98,8 @@ fn request(client: &Client, work: &WorkArgs) -> TakeRequest {
 }
 
 /// Waits for an item, also while no server answers.
-async fn next_item(request: TakeRequest, work: &WorkArgs) -> Result<ItemGuard, Exit> {
+async fn next_item(client: &Client, holder: &str, work: &WorkArgs) -> Result<ItemGuard, Exit> {
+    let request = request(client, work).holder(holder);
     let wait = work
         .wait
         .map(|wait| keeper::remaining_wait(wait, &work.run));
@@ -113,7 +114,7 @@ async fn next_item(request: TakeRequest, work: &WorkArgs) -> Result<ItemGuard, E
             Err(error) => return Err(not_acquired(&error)),
         };
         if error.is_no_service() && !std::mem::replace(&mut has_printed_outage, true) {
-            print_outage(&error, &work.run.service).await;
+            report_outage(client, &error, &work.run.service).await?;
         }
         clock::sleep(RETRY_DELAY).await;
     }
@@ -132,13 +133,19 @@ fn is_transient(error: &Error) -> bool {
     is_late || error.is_no_service() || for_now.into_iter().any(|code| error.is(code))
 }
 
-async fn print_outage(error: &Error, service: &Service) {
-    let why = reach::why(&service.endpoints()).await;
-    eprintln!("tenure: the worker keeps trying, although {error}: {why}");
+/// Prints why no server answers. Fails if the worker's credentials have never fitted the servers.
+async fn report_outage(client: &Client, error: &Error, service: &Service) -> Result<(), Exit> {
+    let outage = reach::diagnose(&error.to_string(), &service.endpoints()).await;
+    let has_connected = client.config().is_some();
+    if outage.code == Code::NotPermitted && !has_connected {
+        return Err(outage);
+    }
+    eprintln!("tenure: the worker keeps trying, although {outage}");
+    Ok(())
 }
 
 fn command_start(item: &ItemView, reasons: Option<&ReasonFile>) -> CommandStart {
-    let reasons = reasons.and_then(|file| file.path().to_str());
+    let path = reasons.map_or_else(|| "/dev/null".into(), ReasonFile::path);
     let variables = [
         ("ITEM_ID", item.id.to_string()),
         ("ITEM_CHANNEL", channel_of(item)),

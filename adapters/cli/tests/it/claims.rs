@@ -185,7 +185,11 @@ fn a_lock_lives_on_and_is_shared_otherwise() {
     let more = service.json(&alone);
     let next = more["token"].as_str().expect("it is another grant");
     assert!(more["fence"].to_string().as_str() > fence);
-    assert_fails(&service.run(&renew(&["--token", &token])), 1, &["not held"]);
+    assert_fails(
+        &service.run(&renew(&["--token", &token])),
+        74,
+        &["not held"],
+    );
     service.good(&["release", "table", "--token", next]);
     let static_now = service.run(&renew(&["--token", next, "--ttl", "none"]));
     assert_fails(&static_now, 2, &["a renewal needs a ttl"]);

@@ -5,6 +5,7 @@ mod at_least;
 mod balancer;
 mod bench;
 mod claims;
+mod exit_codes;
 mod explained;
 mod http;
 mod input;
