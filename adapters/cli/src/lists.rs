@@ -103,13 +103,7 @@ async fn point_to_items(queue: &QueueArgs) -> Result<(), Exit> {
     let client = service(&queue.view.service)?;
     let seen = clock::timeout(SILENCE, client.list_items(name, None, first)).await;
     if matches!(seen, Some(Ok(seen)) if !seen.value.rows.is_empty()) {
-        let zone = match &*queue.view.service.zone {
-            "default" => String::new(),
-            zone => format!(" --zone {zone}"),
-        };
-        eprintln!(
-            "tenure: {name} is a work queue. To list its items, run: tenure items {name}{zone}"
-        );
+        eprintln!("tenure: {name} is a work queue. To list its items, run: tenure items {name}");
     }
     Ok(())
 }

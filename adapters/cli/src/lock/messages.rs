@@ -3,6 +3,7 @@
 use super::process_tree::Process;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// From the wrapper to the supervisor.
@@ -59,6 +60,9 @@ pub(super) struct CommandStart {
     pub(super) environment: BTreeMap<String, String>,
     /// The data of an item, which replaces the wrapper's standard input.
     pub(super) input: Option<Vec<u8>>,
+    /// A directory that the keeper created for the command. The supervisor removes it if the keeper
+    /// may be gone.
+    pub(super) temporary_directory: Option<PathBuf>,
 }
 
 /// How far the command came, which decides the wrapper's exit status.

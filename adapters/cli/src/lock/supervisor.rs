@@ -129,7 +129,13 @@ impl Supervisor {
 
     async fn run(mut self) {
         let (outcome, result) = match self.wait_for_lock().await {
-            Ok(start) => self.run_command(&start).await,
+            Ok(start) => {
+                let ended = self.run_command(&start).await;
+                if let Some(directory) = start.temporary_directory.filter(|_| self.is_abandoned) {
+                    drop(std::fs::remove_dir_all(directory));
+                }
+                ended
+            }
             Err(Outcome::Postponed) => (Outcome::Postponed, CommandResult::Postponed),
             Err(outcome) => (outcome, CommandResult::Cancelled),
         };

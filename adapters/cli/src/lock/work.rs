@@ -150,14 +150,12 @@ fn command_start(item: &ItemView, reasons: Option<&ReasonFile>) -> CommandStart 
         ("ITEM_ID", item.id.to_string()),
         ("ITEM_CHANNEL", channel_of(item)),
         ("ITEM_ATTEMPT", item.attempts.to_string()),
-        (
-            "ITEM_REASON_FILE",
-            reasons.unwrap_or("/dev/null").to_owned(),
-        ),
+        ("ITEM_REASON_FILE", path.display().to_string()),
     ];
     CommandStart {
         environment: variables.map(|(name, it)| (name.to_owned(), it)).into(),
         input: Some(item.data.to_vec()),
+        temporary_directory: reasons.map(|file| file.directory().to_owned()),
     }
 }
 
@@ -172,14 +170,13 @@ async fn report(
     let reported = match result {
         CommandResult::Succeeded => taken.done().await,
         CommandResult::Failed(status) => {
-            let reason = reason.unwrap_or_else(|| {
-                let ended = if status.is_some() {
-                    "failed"
-                } else {
-                    "was stopped"
-                };
-                format!("{} {ended}", work.run.program().display())
-            });
+            let reason = match status {
+                // What the command wrote until then does not explain this failure.
+                None => "the worker was killed".to_owned(),
+                Some(_) => {
+                    reason.unwrap_or_else(|| format!("{} failed", work.run.program().display()))
+                }
+            };
             let next = taken.fail_with(&reason, status.map(i32::from)).await;
             next.map(|next| print_failure(&item, status, next))
         }

@@ -1,48 +1,57 @@
 //! The file in which the command of a worker can explain its failure.
 
-use std::fs::{self, File};
-use std::io::{self, Read as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, Read as _, Seek as _, SeekFrom};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use tenure_client::Fence;
-use tenure_core::limits::REASON_BYTES_MAX;
 
 /// How much of the end of the file is searched for its last line.
-const TAIL_BYTES: u64 = 16 * REASON_BYTES_MAX as u64;
+const TAIL_BYTES: u64 = 1 << 20;
 
-/// An empty file that only this user can read. Dropping this removes it.
+/// An empty file in a directory that only this user can enter, so that no other user can replace the
+/// file. Dropping this removes the directory.
 pub(super) struct ReasonFile {
-    path: PathBuf,
-    file: File,
+    directory: PathBuf,
 }
 
 impl ReasonFile {
     pub(super) fn create(fence: Fence) -> io::Result<Self> {
-        let name = format!("tenure-reason-{}-{fence}", std::process::id());
-        let path = std::env::temp_dir().join(name);
-        let mut options = File::options();
-        options.read(true).write(true).create_new(true).mode(0o600);
-        let file = options.open(&path)?;
-        Ok(Self { path, file })
+        let name = format!("tenure-work-{}-{fence}", std::process::id());
+        let directory = std::env::temp_dir().join(name);
+        // The path goes to the supervisor as JSON.
+        directory.to_str().ok_or(io::ErrorKind::InvalidFilename)?;
+        DirBuilder::new().mode(0o700).create(&directory)?;
+        let created = Self { directory };
+        File::create_new(created.path())?;
+        Ok(created)
     }
 
-    pub(super) fn path(&self) -> &Path {
-        &self.path
+    pub(super) fn directory(&self) -> &Path {
+        &self.directory
     }
 
-    /// The last line that is not blank.
+    pub(super) fn path(&self) -> PathBuf {
+        self.directory.join("reason")
+    }
+
+    /// The last line that is not blank. The file is opened only here, since the command may have
+    /// replaced it.
     pub(super) fn last_line(&self) -> Option<String> {
-        let (mut file, mut tail) = (&self.file, Vec::new());
-        let start = file.metadata().ok()?.len().saturating_sub(TAIL_BYTES);
-        io::Seek::seek(&mut file, io::SeekFrom::Start(start)).ok()?;
+        // Opening a named pipe would block.
+        let metadata = fs::metadata(self.path()).ok().filter(|it| it.is_file())?;
+        let start = metadata.len().saturating_sub(TAIL_BYTES);
+        let (mut file, mut tail) = (File::open(self.path()).ok()?, Vec::new());
+        file.seek(SeekFrom::Start(start)).ok()?;
         file.take(TAIL_BYTES).read_to_end(&mut tail).ok()?;
-        let tail = String::from_utf8_lossy(&tail);
+        let cut = if start > 0 { "…" } else { "" };
+        let tail = format!("{cut}{}", String::from_utf8_lossy(&tail));
         Some(tail.trim_end().lines().last()?.trim().to_owned())
     }
 }
 
 impl Drop for ReasonFile {
     fn drop(&mut self) {
-        drop(fs::remove_file(&self.path));
+        drop(fs::remove_dir_all(&self.directory));
     }
 }
