@@ -124,7 +124,7 @@ async fn hold_lock(
 
 /// Whether a quiet cron job is skipped. It has no message then, since cron would mail it.
 fn is_skipped_quietly(lock: &LockArgs, error: &Error) -> bool {
-    lock.at_least.is_some() && lock.run.quiet && error.is(codes::HELD)
+    lock.at_least.is_some() && lock.run.quiet && (error.is(codes::HELD) || error.is(codes::LIMITED))
 }
 
 /// What is left of `--wait` after the wrapper was suspended. A wait that has passed still ends as a

@@ -1,5 +1,6 @@
 //! `lock --at-least`.
 
+use crate::limits::words;
 use crate::run::assert_fails;
 use crate::verbs::Service;
 use serde_json::Value;
@@ -45,4 +46,15 @@ fn a_longer_command_releases_the_lock() {
         "true",
     ];
     assert_fails(&service.run(&forever), 2, &["--ttl none"]);
+}
+
+#[test]
+fn a_quiet_job_is_skipped_silently_at_a_full_limit() {
+    let service = Service::start();
+    service.line("limit add per-repo --group repo --max 1");
+    let job = words("lock --limits repo=a --try --at-least 1m --quiet -- true");
+    service.good(&job);
+    let skipped = service.run(&job);
+    let errors = String::from_utf8_lossy(&skipped.stderr);
+    assert_eq!((skipped.status.code(), &*errors), (Some(73), ""));
 }
