@@ -21,6 +21,13 @@ pub(super) fn this_program(name: &str) -> Command {
     command
 }
 
+/// Sets the name that `ps` and `top` show, which is `exe` after [`this_program`]. It has at most 15
+/// bytes. It must not contain `tenure`: `pkill tenure` would then signal the helpers too, so that no
+/// signal is forwarded, and after SIGKILL no process is left to end the command's children.
+pub(super) fn set_process_name(name: &str) {
+    drop(std::fs::write("/proc/self/comm", name)); // unless `/proc` is read-only
+}
+
 /// Makes this process the parent of each descendant that loses its own.
 pub(super) fn adopt_orphans() -> io::Result<()> {
     Ok(set_child_subreaper(Some(getpid()))?)

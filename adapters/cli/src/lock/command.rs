@@ -5,7 +5,7 @@
 //! lose the terminal, a script would not notice Ctrl-C, and `fg` would continue the wrong group.
 
 use super::channel::{receive_descriptor, send_descriptor};
-use super::children::this_program;
+use super::children::{set_process_name, this_program};
 use super::messages::CommandStart;
 use crate::exit::{Code, Exit};
 use rustix::fs::{MemfdFlags, memfd_create};
@@ -102,6 +102,7 @@ pub(super) fn exec_when_started(parent: &OsStr, command: &[OsString]) -> Result<
     set_parent_process_death_signal(Some(Signal::KILL)).map_err(io::Error::from)?;
     // The parent may have been killed before the call above.
     let has_parent = getppid().is_some_and(|pid| *parent == *pid.to_string());
+    set_process_name("lock-command");
     let mut supervisor = File::from(io::stdin().as_fd().try_clone_to_owned()?); // closed by exec
     let started = if has_parent { wait_for_start()? } else { None };
     let Some(environment) = started else {

@@ -5,6 +5,7 @@
 //! no process of the command is left.
 
 use super::at_least;
+use super::children::set_process_name;
 use super::messages::{CommandResult, CommandStart};
 use super::process_tree::descendant_of_other_user;
 use super::signals;
@@ -53,6 +54,7 @@ pub(super) async fn run_with_supervisor(
     hold: impl AsyncFnOnce(Pid, &mut SupervisorHandle) -> Result<(), Exit>,
 ) -> Result<u8, Exit> {
     drop(signals::listen()?);
+    set_process_name("lock-keeper");
     let orphaned = || Exit::system("the process that started this one has ended");
     let wrapper = getppid().ok_or_else(orphaned)?;
     let mut supervisor = SupervisorHandle::spawn(&run.command)?;

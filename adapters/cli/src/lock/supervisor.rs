@@ -8,7 +8,7 @@
 //! either is closed, it kills the command and all descendants.
 
 use super::channel::{Channel, receive_descriptor};
-use super::children::{ChildEvent, Children, adopt_orphans};
+use super::children::{ChildEvent, Children, adopt_orphans, set_process_name};
 use super::command::CommandProcess;
 use super::job_control::Job;
 use super::messages::{
@@ -39,6 +39,7 @@ const LEFTOVER_GRACE: Duration = Duration::from_secs(1);
 
 /// Runs as the supervisor of `command`.
 pub(super) fn run(command: &[OsString]) -> Result<(), Exit> {
+    set_process_name("lock-supervisor");
     Ok(block_on(async {
         if let Some(supervisor) = Supervisor::new(command).await? {
             supervisor.run().await;

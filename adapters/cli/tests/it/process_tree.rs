@@ -256,3 +256,17 @@ fn a_process_that_proc_hides_is_ended_too() {
         "{errors}"
     );
 }
+
+/// `pkill tenure` must reach only the process that the user started.
+#[test]
+fn the_helpers_have_names_of_their_own() {
+    let service = Service::start();
+    let mut command = service.command(&words("lock a -- sh -c"));
+    let mut wrapper = Running::run(command.arg("echo began; exec sleep 600"));
+    wrapper.line_with("began");
+    for role in ["keeper", "supervisor"] {
+        let helper = helper_of(wrapper.child.id(), &format!("tenure-{role}"));
+        let name = read(&format!("/proc/{}/comm", helper.expect("it runs")));
+        assert_eq!(name, format!("lock-{role}"));
+    }
+}
