@@ -43,7 +43,7 @@ pub(crate) struct Service {
     /// `tenure serve --dev`.
     #[arg(
         long,
-        env = "TENURE_ENDPOINTS",
+        env = unless_empty("TENURE_ENDPOINTS"),
         value_name = "HOST:PORT,…",
         value_delimiter = ',',
         value_parser = endpoint
@@ -55,7 +55,7 @@ pub(crate) struct Service {
     /// Zone (namespace) of the locks. Default: `default`.
     #[arg(
         long,
-        env = "TENURE_ZONE",
+        env = unless_empty("TENURE_ZONE"),
         value_name = "NAME",
         default_value = "default",
         hide_default_value = true,
@@ -65,6 +65,12 @@ pub(crate) struct Service {
     /// How long to try to reach a server. Default: 10s, or 1s if all servers refuse the connection.
     #[arg(long, value_name = "TIME", value_parser = duration)]
     pub(crate) patience: Option<Duration>,
+}
+
+/// The variable of an option. An empty one counts as unset, as CI systems and Compose files set them.
+pub(crate) fn unless_empty(variable: &'static str) -> Option<&'static str> {
+    let is_empty = std::env::var_os(variable).is_some_and(|value| value.is_empty());
+    (!is_empty).then_some(variable)
 }
 
 /// The path of `--root`, or else that of `TENURE_ROOT`. An API key in the environment goes before

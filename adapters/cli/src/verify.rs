@@ -20,7 +20,7 @@ pub(crate) struct VerifyArgs {
     #[arg(value_name = "NAME", value_parser = name)]
     name: Key,
     /// Token that the holder sent.
-    #[arg(long, env = "TENURE_TOKEN", hide_env_values = true, value_parser = token)]
+    #[arg(long, env = crate::args::unless_empty("TENURE_TOKEN"), hide_env_values = true, value_parser = token)]
     token: Option<TokenText>,
     /// Fencing token that the holder sent. With it, --token is not checked.
     #[arg(long, value_name = "N", value_parser = number)]

@@ -94,7 +94,7 @@ pub(crate) struct GrantProofArgs {
     #[arg(value_name = "NAME", value_parser = name)]
     pub(crate) name: Key,
     /// Token that `tenure acquire` printed.
-    #[arg(long, env = "TENURE_TOKEN", hide_env_values = true, value_parser = token)]
+    #[arg(long, env = super::unless_empty("TENURE_TOKEN"), hide_env_values = true, value_parser = token)]
     pub(crate) token: TokenText,
     /// File with the private key that was given to `tenure acquire`.
     #[arg(long, value_name = "FILE", value_parser = private_key)]

@@ -98,7 +98,7 @@ pub(crate) struct Serve {
     #[arg(
         long,
         value_name = "FORMAT",
-        env = "TENURE_LOG_FORMAT",
+        env = super::unless_empty("TENURE_LOG_FORMAT"),
         value_enum,
         ignore_case = true,
         default_value_t

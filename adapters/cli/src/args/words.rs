@@ -82,7 +82,7 @@ pub(crate) fn http(text: &str) -> Result<Address, String> {
     address.map_err(|error| format!("{error}; write HOST:PORT, the port for HTTP: 127.0.0.1:7600"))
 }
 
-/// Parses the name of a zone. An empty environment variable means the default.
+/// Parses the name of a zone. An empty one means the default.
 pub(crate) fn zone(text: &str) -> Result<String, String> {
     let name = bare(text);
     Ok(if name.is_empty() { "default" } else { name }.to_owned())

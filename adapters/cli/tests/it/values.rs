@@ -91,3 +91,25 @@ fn a_refusal_says_what_to_write_and_no_secret() {
     assert_eq!(refused.status.code(), Some(2), "{told}");
     assert!(told.contains("`verbose` is not a level"), "{told}");
 }
+
+#[test]
+fn an_empty_variable_counts_as_unset() {
+    let service = Service::start();
+    let token = service.good(&["acquire", "a"]);
+    let (fence, _) = token.split_once('.').expect("the fence is first");
+    let missing = service.file("missing.toml");
+    for (words, code) in [
+        (&["lock", "b", "--", "true"][..], 0),
+        (&["verify", "a", "--fence", fence], 0),
+        (&["serve", "--config", &missing], 78),
+    ] {
+        let mut command = tenure(words);
+        for name in "ENDPOINTS ZONE ROOT API_KEY TOKEN LOG LOG_FORMAT".split(' ') {
+            command.env(format!("TENURE_{name}"), "");
+        }
+        command.env("XDG_CONFIG_HOME", service.file("no-login"));
+        let output = command.env("TENURE_URLS", &service.endpoint).output();
+        let output = output.expect("the binary runs");
+        assert_eq!(output.status.code(), Some(code), "{output:?}");
+    }
+}
