@@ -1,6 +1,7 @@
 //! `top`: the state of the servers, the deepest work queues, and the locks for which most clients
 //! wait, updated until the user quits.
 
+use crate::access;
 use crate::args::Service;
 use crate::cluster::ClusterState;
 use crate::exit::{Code, Exit};
@@ -44,8 +45,12 @@ pub(crate) struct Top {
 }
 
 pub(crate) async fn top(top: &Top) -> Result<(), Exit> {
+    let addresses = web::addresses(&top.service).await?;
+    let until = clock::now().plus(top.service.patience());
     let looker = Looker {
-        addresses: web::addresses(&top.service).await?,
+        addresses: web::responsive_first(access::dialer(), &addresses, until).await,
+        is_behind_balancer: None,
+        may_read_servers: true,
         locks: web::in_zone(&top.service, "locks"),
         client: service(&top.service)?,
     };
@@ -106,6 +111,10 @@ async fn look_after(pause: Duration, mut looker: Looker) -> (Looker, Result<Clus
 struct Looker {
     /// The HTTP addresses of the servers, the best informed first.
     addresses: Vec<String>,
+    /// Whether the first address that answered is not a server's own. `None` before the first look.
+    is_behind_balancer: Option<bool>,
+    /// False after a refusal. The servers log each one, so the request is not repeated.
+    may_read_servers: bool,
     /// The path of the zone's locks.
     locks: String,
     client: Client,
@@ -114,12 +123,11 @@ struct Looker {
 impl Looker {
     /// Reads the state of the servers, and as many locks as fit on this many lines.
     async fn look(&mut self, lines: u16) -> Result<ClusterSample, Exit> {
-        let servers = ClusterState::ask(&self.addresses).await?;
+        let servers = self.servers().await?;
         let when = clock::now();
-        self.prefer(&servers);
         let limit = usize::from(lines).clamp(1, PAGE_MAX);
         // Without a leader, one server reports its last known state, with the times as of then.
-        let stale = servers.leader().is_none();
+        let stale = servers.as_ref().is_some_and(|it| it.leader().is_none());
         let locks = &self.locks;
         let query = format!("{locks}?sort=waiting%28%29&limit={limit}&stale={stale}");
         let get = async |query: &str| web::get_at(&self.addresses, PATIENCE, query).await;
@@ -141,6 +149,24 @@ impl Looker {
         })
     }
 
+    /// The state of the servers. `None` if the user may not read it.
+    async fn servers(&mut self) -> Result<Option<ClusterState>, Exit> {
+        if !self.may_read_servers {
+            return Ok(None);
+        }
+        match ClusterState::ask(&self.addresses).await {
+            Ok(servers) => {
+                self.prefer(&servers);
+                Ok(Some(servers))
+            }
+            Err(exit) if exit.code == Code::NotPermitted => {
+                self.may_read_servers = false;
+                Ok(None)
+            }
+            Err(exit) => Err(exit),
+        }
+    }
+
     /// The work queues, the deepest first. Empty if no server lists them, since servers of an
     /// earlier version have none.
     async fn queues(&self) -> Vec<QueueView> {
@@ -152,8 +178,13 @@ impl Looker {
     }
 
     /// Sorts the servers: the leader first, then by what they have applied, and unreachable ones
-    /// last.
+    /// last. Behind a load balancer, their own addresses are left out.
     fn prefer(&mut self, servers: &ClusterState) {
+        let is_own = |at: &String| servers.servers.iter().any(|server| server.http == *at);
+        let is_first_own = self.addresses.first().is_some_and(is_own);
+        if *self.is_behind_balancer.get_or_insert(!is_first_own) && !is_first_own {
+            return self.addresses.retain(|at| !is_own(at));
+        }
         let leader = servers.leader();
         let mut all: Vec<_> = servers.servers.iter().collect();
         all.sort_by_key(|server| {

@@ -29,7 +29,8 @@ pub(super) enum Sort {
 
 /// The state that the servers reported at one time.
 pub(super) struct ClusterSample {
-    pub(super) servers: ClusterState,
+    /// `None` if the user may not read it.
+    pub(super) servers: Option<ClusterState>,
     pub(super) locks: Vec<LockRow>,
     pub(super) queues: Vec<QueueView>,
     pub(super) when: HostTime,
@@ -136,14 +137,20 @@ impl Picture {
             lines.truncate(count);
             return lines;
         };
-        let (second, tone) = match troubles(&seen.servers) {
-            none if none.is_empty() => (disks(&seen.servers), Tone::Good),
-            troubles => (troubles, Tone::Bad),
-        };
-        lines.push(fit(&self.cluster(seen), tone));
-        lines.push(fit(&second, Tone::Plain));
+        if let Some(servers) = &seen.servers {
+            let (second, tone) = match troubles(servers) {
+                none if none.is_empty() => (disks(servers), Tone::Good),
+                troubles => (troubles, Tone::Bad),
+            };
+            lines.push(fit(&self.cluster(servers, seen), tone));
+            lines.push(fit(&second, Tone::Plain));
+        } else {
+            let hint = "the servers are not shown: that needs the permission `read *` in all zones";
+            lines.push(fit(hint, Tone::Plain));
+        }
         // All servers report the same numbers, except those that are behind.
-        let waiting = seen.servers.most(|status| status.tickets);
+        let servers = seen.servers.as_ref();
+        let waiting = servers.map_or(0, |servers| servers.most(|status| status.tickets));
         lines.push(fit(&blockers(&seen.locks, waiting), Tone::Plain));
         lines.push(String::new());
         // Most of the lines are for locks.
@@ -181,8 +188,7 @@ impl Picture {
     }
 
     /// The leader, the number of running servers, and the load.
-    fn cluster(&self, seen: &ClusterSample) -> String {
-        let servers = &seen.servers;
+    fn cluster(&self, servers: &ClusterState, seen: &ClusterSample) -> String {
         let leads = servers.leader().map_or_else(
             || "NO LEADER: last known state".to_owned(),
             |leader| format!("server {leader} leads"),
@@ -202,11 +208,11 @@ impl Picture {
 /// Changes of locks per second, as counted by a server that answered both times.
 fn rate(before: &ClusterSample, now: &ClusterSample) -> Option<f64> {
     let since = |(id, now): (u64, &ReportedStatus)| {
-        let mut before = before.servers.up();
+        let mut before = before.servers.as_ref()?.up();
         let (_, before) = before.find(|(before, _)| *before == id)?;
         now.lock_changes.checked_sub(before.lock_changes)
     };
-    let changes = now.servers.up().filter_map(since).max()?;
+    let changes = now.servers.as_ref()?.up().filter_map(since).max()?;
     let seconds = now.when.since(before.when).as_secs_f64();
     (seconds > 0.0).then(|| changes as f64 / seconds)
 }

@@ -1,4 +1,4 @@
-//! `login` and `doctor` behind a TCP load balancer.
+//! `login`, `top` and `doctor` behind a TCP load balancer.
 
 use crate::advice::{ROOT, SecureServer, fails, shell, succeeds};
 use serde_json::Value;
@@ -25,6 +25,7 @@ fn a_user_needs_only_the_addresses_of_the_balancer() {
     succeeds(here, &format!("echo {key} | {login}"));
     succeeds(here, "tenure lock a -- true");
     assert!(succeeds(here, "tenure member ls").contains("leads"));
+    assert!(succeeds(here, "tenure top").starts_with("server 1 leads"));
 
     let doctor = shell(here, "tenure doctor -o json").output();
     let found = doctor.expect("there is a shell").stdout;

@@ -1,5 +1,6 @@
 //! `top`, with and without a terminal.
 
+use crate::advice::{ROOT, SecureServer, succeeds};
 use crate::run::signal;
 use crate::terminal::Terminal;
 use crate::verbs::{Service, wait_until};
@@ -79,4 +80,18 @@ fn colours_are_for_terminals_that_want_them() {
     assert!(looked("").contains("\x1b["));
     assert!(!looked("1").contains('\x1b'));
     assert!(!String::from_utf8_lossy(&service.run(&["doctor"]).stdout).contains('\x1b'));
+}
+
+#[test]
+fn a_reader_of_one_zone_sees_its_locks_without_the_servers() {
+    let server = SecureServer::start();
+    let here = server.folder.path();
+    let operate = |words: &str| succeeds(here, &format!("tenure {words} {ROOT}"));
+    operate("zone z locks=none");
+    operate("acquire mine --zone z");
+    let key = operate("user add ann --allow 'read *' --zone z");
+    let top = format!("tenure top --zone z --endpoints 127.0.0.1:{}", server.port);
+    let shown = succeeds(here, &format!("TENURE_API_KEY={key} {top}"));
+    assert!(shown.starts_with("the servers are not shown"), "{shown}");
+    assert!(shown.contains("mine"), "{shown}");
 }

@@ -29,7 +29,7 @@ fn changes_are_those_of_locks() {
         let status = json!({ "id": 1, "leader": 1, "decided": 50 * at_s, "lock_changes": changes });
         let servers = json!({ "servers": [{ "id": 1, "status": status }] });
         ClusterSample {
-            servers: serde_json::from_value::<ClusterState>(servers).expect("it is one"),
+            servers: Some(serde_json::from_value::<ClusterState>(servers).expect("it is one")),
             locks: Vec::new(),
             queues: Vec::new(),
             when: HostTime::from_nanos(at_s * 1_000_000_000),
