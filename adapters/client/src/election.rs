@@ -33,7 +33,7 @@ pub struct Election {
 /// The current leader.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Leader {
-    /// Greater than the fence of every earlier leader.
+    /// Greater than the fence of every earlier leader, if the candidates hold the lock exclusively.
     pub fence: Fence,
     /// The leader's name, for people.
     pub holder: Bytes,
@@ -42,10 +42,13 @@ pub struct Leader {
 }
 
 impl Leader {
-    /// Reads the leader from the lock. A value that an earlier leader wrote is left out.
+    /// Reads the leader from the lock. A value that an earlier leader wrote is left out. Of
+    /// several holders of a shared lock, the one that wrote the value leads, or else the first.
     fn of(view: &LockView) -> Option<Self> {
-        let holder = view.holders.first()?;
         let card = view.card.as_ref();
+        let mut holders = view.holders.iter();
+        let writer = holders.find(|holder| card.is_some_and(|card| card.fence == holder.fence));
+        let holder = writer.or(view.holders.first())?;
         let card = card.filter(|card| card.fence == holder.fence);
         Some(Self {
             fence: holder.fence,

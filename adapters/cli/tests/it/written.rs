@@ -62,6 +62,19 @@ fn observe_prints_the_leader_of_an_election() {
     assert!(service.server.stop());
 }
 
+#[test]
+fn of_shared_holders_the_one_that_wrote_the_value_leads() {
+    let service = Service::start();
+    service.line("acquire leader --shared --holder web-1 --value 10.0.0.1");
+    service.line("acquire leader --shared --holder web-2 --value 10.0.0.2");
+    let mut observe = crate::run::Running::run(&mut service.command(&["observe", "leader"]));
+    let leader = observe.line_with("fence");
+    assert!(
+        leader.starts_with("web-2 ") && leader.ends_with(" 10.0.0.2"),
+        "{leader}"
+    );
+}
+
 /// A token that is bound to a key is useless without the key.
 #[test]
 fn a_lock_is_proved_by_a_key() {
