@@ -37,7 +37,7 @@ impl Cluster {
         let (_, advice) = refusal
             .split_once("an admin can allow it: ")
             .expect(refusal);
-        let advice = advice.trim_end().trim_end_matches(" (forbidden)");
+        let advice = advice.trim_end();
         let script = format!("tenure() {{ \"$0\" \"$@\"; }}; {advice}");
         let mut shell = Command::new("sh");
         shell.args(["-c", &script]).arg(tenure());
@@ -230,7 +230,8 @@ fn explain_says_of_a_user_what_the_servers_tell_that_user() {
         let root = format!(" --root {}", cluster.folder.path().display());
         let why = text(&told.stderr)
             .replace("tenure: ", "")
-            .replace(" (forbidden)", &root);
+            .replace(" (forbidden)", "")
+            .replace('\n', &format!("{root}\n"));
         assert!(
             text(&explained.stderr).ends_with(&why),
             "{claim}: {}",

@@ -5,9 +5,11 @@
 //! puts it after a colon.
 
 use crate::commands::Cli;
+use crate::print::joined;
 use clap::{Arg, CommandFactory as _};
 use std::ffi::OsString;
 use std::sync::OnceLock;
+use tenure_client::codes;
 use tenure_server::shell;
 
 const PROGRAM: &str = "tenure ";
@@ -28,9 +30,24 @@ pub(crate) fn remember(arguments: &[OsString]) {
     GIVEN.get_or_init(|| inherited_flags(arguments));
 }
 
-/// Adds the user's flags to the commands in a message.
+/// Adds the user's flags to the commands in a message, and lets no error code follow a command.
 pub(crate) fn complete(message: &str) -> String {
-    with_flags(message, given())
+    let lines = message.split('\n');
+    let lines = lines.map(|line| with_code_before_command(line).unwrap_or_else(|| line.to_owned()));
+    with_flags(&joined(lines, "\n"), given())
+}
+
+/// A refusal ends with its code in parentheses. If that follows a command, this moves it before the
+/// clause with the command, so that the user can copy the rest of the line.
+fn with_code_before_command(line: &str) -> Option<String> {
+    let (text, code) = line.strip_suffix(')')?.rsplit_once(" (")?;
+    codes::ALL.iter().find(|known| known.name == code)?;
+    let is_last_command =
+        |rest: &str| rest.starts_with(PROGRAM) && first_command(rest).0 == rest.len();
+    let mut colons = text.match_indices(": ").map(|(at, _)| at);
+    let colon = colons.find(|at| &text[..*at] != "tenure" && is_last_command(&text[at + 2..]))?;
+    let (problem, advice) = text.split_at(text[..colon].rfind("; ").unwrap_or(colon));
+    Some(format!("{problem} ({code}){advice}"))
 }
 
 /// The advice for a request in a zone that does not exist.
@@ -128,7 +145,26 @@ fn missing_flags(outline: &str, flags: &[Flag]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{inherited_flags, with_flags};
+    use super::{complete, inherited_flags, with_flags};
+
+    #[test]
+    fn the_code_of_a_refusal_does_not_follow_a_command() {
+        // C marks the place of the code.
+        for marked in [
+            "tenure: ci may notC; allow it: tenure user allow 'ci' 'lock a; b: tenure (c)'",
+            "tenure: first runC: tenure member undrain 2",
+            "tenure: run: tenure doctor; then try againC",
+            "tenure: tenure ls is heldC",
+        ] {
+            let message = marked.replace('C', "") + " (forbidden)\n";
+            assert_eq!(
+                complete(&message),
+                marked.replace('C', " (forbidden)") + "\n"
+            );
+        }
+        let remark = "tenure: run: tenure doctor (as root)";
+        assert_eq!(complete(remark), remark);
+    }
 
     #[test]
     fn a_command_gets_the_flags_that_it_takes_and_lacks() {

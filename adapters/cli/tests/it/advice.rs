@@ -51,7 +51,7 @@ pub(crate) fn fails(folder: &Path, line: &str) -> String {
 #[track_caller]
 pub(crate) fn suggested<'m>(message: &'m str, start: &str) -> &'m str {
     let rest = &message[message.find(start).expect(message)..];
-    let ends = ["`", "\n", ". ", " (forbidden)"].into_iter();
+    let ends = ["`", "\n", ". "].into_iter();
     &rest[..ends.filter_map(|end| rest.find(end)).min().expect(message)]
 }
 
@@ -117,6 +117,7 @@ fn an_admin_can_paste_the_command_in_a_refusal() {
         let refusal = fails(here, &request);
         let advice = suggested(&refusal, "tenure user allow");
         assert!(advice.contains(permission), "{advice}");
+        assert!(refusal.contains(" (forbidden); an admin"), "{refusal}");
         succeeds(here, &format!("TENURE_API_KEY={admin} {advice}"));
         succeeds(here, &request);
     }
