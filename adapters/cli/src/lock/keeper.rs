@@ -5,6 +5,7 @@
 //! no process of the command is left.
 
 use super::at_least;
+use super::children::set_process_name;
 use super::messages::{CommandResult, CommandStart};
 use super::process_tree::descendant_of_other_user;
 use super::signals;
@@ -53,6 +54,7 @@ pub(super) async fn run_with_supervisor(
     hold: impl AsyncFnOnce(Pid, &mut SupervisorHandle) -> Result<(), Exit>,
 ) -> Result<u8, Exit> {
     drop(signals::listen()?);
+    set_process_name("lock-keeper");
     let orphaned = || Exit::system("the process that started this one has ended");
     let wrapper = getppid().ok_or_else(orphaned)?;
     let mut supervisor = SupervisorHandle::spawn(&run.command)?;
@@ -124,7 +126,7 @@ async fn hold_lock(
 
 /// Whether a quiet cron job is skipped. It has no message then, since cron would mail it.
 fn is_skipped_quietly(lock: &LockArgs, error: &Error) -> bool {
-    lock.at_least.is_some() && lock.run.quiet && error.is(codes::HELD)
+    lock.at_least.is_some() && lock.run.quiet && (error.is(codes::HELD) || error.is(codes::LIMITED))
 }
 
 /// What is left of `--wait` after the wrapper was suspended. A wait that has passed still ends as a
