@@ -25,7 +25,7 @@ pub(super) async fn checks(file: &Path) -> Vec<Check> {
         Ok(settings) => settings,
         Err(error) => {
             let check = Check::wrong("file", format!("{name} is invalid"));
-            let fix = "correct it: docs/DEPLOYING.md explains each setting";
+            let fix = "correct it: docs/CONFIGURATION.md explains each setting";
             return vec![check.cause(error.to_string()).fix(fix)];
         }
     };
