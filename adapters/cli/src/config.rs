@@ -103,7 +103,8 @@ pub(crate) fn print_change(changed: &Value) -> Result<(), Exit> {
 
 /// The number and the hash of a change.
 pub(crate) fn change_text(changed: &Value) -> String {
-    format!("Change {} {}", changed["change"], text(&changed["hash"]))
+    let (change, hash) = (&changed["change"], text(&changed["hash"]));
+    format!("Change {change} is saved (hash {hash})")
 }
 
 pub(crate) fn text(value: &Value) -> &str {
