@@ -102,8 +102,11 @@ impl Members {
         let key = Command::new(tenure())
             .arg("token-key")
             .arg(members.path().join("token.key"))
-            .status();
-        assert!(key.expect("it runs").success(), "there is a token key");
+            .output();
+        assert!(
+            key.expect("it runs").status.success(),
+            "there is a token key"
+        );
         for member in 1..=count {
             let text = members.config("kill", member);
             fs::write(members.config_file(member), text).expect("the file can be written");

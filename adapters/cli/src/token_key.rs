@@ -9,8 +9,13 @@ use crate::print::{self, list};
 use crate::web;
 use clap::Args;
 use serde_json::Value;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use tenure_server::key::{self, RotationStep};
+
+/// Words that other commands take as verbs. A user who types one does not mean a file.
+const VERBS: [&str; 11] = [
+    "add", "create", "drop", "help", "list", "ls", "remove", "rm", "rotate", "show", "swap",
+];
 
 /// The arguments of `tenure token-key`.
 #[derive(Debug, Args)]
@@ -50,7 +55,7 @@ pub(crate) async fn token_key(words: &TokenKeyArgs) -> Result<(), Exit> {
         (true, ..) => RotationStep::Add,
         (_, true, _) => RotationStep::Swap,
         (.., true) => RotationStep::Drop,
-        _ => return key::make(&words.file).map(drop).map_err(Exit::config),
+        _ => return create(&words.file),
     };
     let next = step.check(&words.file).map_err(Exit::config)?;
     if let Some(name) = next.as_ref().filter(|_| !words.lose_locks) {
@@ -58,6 +63,19 @@ pub(crate) async fn token_key(words: &TokenKeyArgs) -> Result<(), Exit> {
     }
     step.take(&words.file).map_err(Exit::config)?;
     print::line(advice::complete(done(step, next.is_some())))
+}
+
+fn create(file: &Path) -> Result<(), Exit> {
+    if let Some(verb) = file.to_str().filter(|word| VERBS.contains(word)) {
+        return Err(Exit::usage(format!(
+            "token-key has no subcommand `{verb}`: see `tenure token-key --help`. To create a key in a file of that name, write ./{verb}"
+        )));
+    }
+    key::make(file).map_err(Exit::config)?;
+    let file = file.display().to_string();
+    let file = print::text(&file);
+    eprintln!("tenure: created a token key in {file}. Keep it secret: it gives full access");
+    Ok(())
 }
 
 /// What happened, and what is next.
