@@ -6,6 +6,7 @@ use crate::access;
 use crate::args::{DEFAULT_ENDPOINTS, Service};
 use crate::cluster::ClusterState;
 use crate::exit::{Code, Exit};
+use crate::login::Login;
 use crate::reach::{self, EndpointAnswer};
 use crate::web::{self, Ask};
 use serde::Deserialize;
@@ -116,11 +117,29 @@ pub(super) async fn checks(service: &Service) -> Vec<Check> {
         Ok(found) => found,
         Err(exit) => return vec![unchecked(exit)],
     };
-    let mut problems = other_clusters((cluster, known), &answers);
-    problems.extend(unreachable(service, &answers, known, &found.servers).await);
+    let remove = how_to_remove(service, &one.endpoint);
+    let mut problems = other_clusters((cluster, known), &answers, &remove);
+    problems.extend(unreachable(service, &answers, known, &found.servers, &remove).await);
     problems.extend(without_keys(&found.servers).await);
     let answer = Check::good(GROUP, "the servers answer at the configured endpoints");
     [judge(&found), answer.unless(problems)].concat()
+}
+
+/// How to get rid of a wrong endpoint. That depends on where it comes from. `working` is an endpoint
+/// that answers.
+fn how_to_remove(service: &Service, working: &str) -> String {
+    let endpoints = service.endpoints();
+    let is_given = endpoints != access::endpoints(&[]);
+    let is_saved = matches!(Login::saved(), Ok(Some(login)) if login.endpoints == endpoints);
+    if !is_given && access::is_root() {
+        "this address comes from the server that --root names: name a member that runs".to_owned()
+    } else if !is_given && is_saved {
+        format!("the saved login has outdated addresses: run `tenure login {working}`")
+    } else if !is_given && endpoints == reach::urls() {
+        "remove it from TENURE_URLS".to_owned()
+    } else {
+        "remove it from --endpoints (TENURE_ENDPOINTS)".to_owned()
+    }
 }
 
 /// The result if no server has reported the state of the cluster.
@@ -175,6 +194,7 @@ async fn without_keys(servers: &ClusterState) -> Vec<Check> {
 fn other_clusters(
     (checked, known): (Option<ClusterId>, &Servers),
     answers: &[EndpointAnswer],
+    remove: &str,
 ) -> Vec<Check> {
     let conflict = |what: &str, cluster: Option<ClusterId>, fix: &str| {
         let (checked, other) = checked.zip(cluster).filter(|(one, other)| one != other)?;
@@ -191,7 +211,7 @@ fn other_clusters(
             false => check.cause(ids).fix(fix),
         })
     };
-    let remove = "remove it from --endpoints (TENURE_ENDPOINTS): its locks are independent of those in this cluster";
+    let remove = &format!("{remove}. Its locks are independent of those in this cluster");
     // Clusters that were founded from lists with the same name have the same ID.
     let namesake = |one: &EndpointAnswer| {
         let is_known = |http: &str| known.servers.iter().any(|server| server.http == http);
@@ -294,12 +314,15 @@ async fn unreachable(
     answers: &[EndpointAnswer],
     known: &Servers,
     servers: &ClusterState,
+    remove: &str,
 ) -> Vec<Check> {
     let mut members = Vec::new();
     for member in &known.servers {
         members.push((member, addresses(&member.client).await));
     }
     let is_default = service.endpoints().join(",") == DEFAULT_ENDPOINTS;
+    // Most default endpoints belong to no member.
+    let remove = (!is_default).then(|| format!("{remove}. `tenure member ls` lists the members"));
     let mut checks = Vec::new();
     for one in answers.iter().filter(|one| one.answer.is_err()) {
         let at = addresses(&one.endpoint).await;
@@ -308,17 +331,18 @@ async fn unreachable(
             member.client == one.endpoint || own.iter().any(|own| at.contains(own))
         });
         let member = member.map(|(member, _)| member.node.get());
-        checks.extend(endpoint(one, member, servers, is_default));
+        checks.extend(endpoint(one, member, servers, remove.as_deref()));
     }
     checks
 }
 
-/// The problem of an endpoint, if any. `member` is the member at this endpoint.
+/// The problem of an endpoint, if any. `member` is the member at this endpoint, and `remove` the
+/// advice for one without a member.
 fn endpoint(
     one: &EndpointAnswer,
     member: Option<u64>,
     servers: &ClusterState,
-    is_default: bool,
+    remove: Option<&str>,
 ) -> Option<Check> {
     let at = &one.endpoint;
     let (what, why, act) = match (&one.answer, member) {
@@ -327,10 +351,10 @@ fn endpoint(
             error.as_str(),
             "check the firewalls between this machine and that server",
         ),
-        (Err(error), None) if !is_default => (
+        (Err(error), None) => (
             format!("{at} belongs to no member, and no server answers there"),
             error.as_str(),
-            "remove it from --endpoints (TENURE_ENDPOINTS): `tenure member ls` lists the members",
+            remove?,
         ),
         (Ok(_) | Err(_), _) => return None,
     };

@@ -42,12 +42,18 @@ fn leader(found: &ClusterFindings) -> Check {
     }
 }
 
-fn majority(found: &ClusterFindings) -> Check {
+/// The number of voters that answer, of those that a majority needs, and of all.
+pub(super) fn count_voters(servers: &ClusterState) -> [usize; 3] {
     let votes = |server: &&ReportedServer| matches!(server.role.as_str(), "voter" | QUORUM_ONLY);
-    let voters = found.servers.servers.iter().filter(votes);
+    let voters = servers.servers.iter().filter(votes);
     let all = voters.clone().count();
     let up = voters.filter(|server| server.status.is_some()).count();
-    let (needed, answering) = (all / 2 + 1, found.servers.up().count());
+    [up, all / 2 + 1, all]
+}
+
+fn majority(found: &ClusterFindings) -> Check {
+    let [up, needed, all] = count_voters(&found.servers);
+    let answering = found.servers.up().count();
     if up < needed {
         let what = format!("{up} of {all} voters answer, and {needed} are needed");
         return Check::wrong(GROUP, what)

@@ -1,6 +1,6 @@
 //! Checks each server.
 
-use super::{Check, ClusterFindings, alike, keys, values_by_server};
+use super::{Check, ClusterFindings, alike, keys, quorum, values_by_server};
 use crate::cluster::{ClusterState, ReportedServer, ReportedStatus};
 use tenure_core::limits::ELECTION_TIMEOUT;
 
@@ -12,7 +12,8 @@ pub(super) fn judge(found: &ClusterFindings) -> Vec<Check> {
     let servers = &found.servers;
     let count = servers.servers.len();
     let all_answer = Check::good(GROUP, format!("{count} of {count} answer"));
-    let mut checks = all_answer.unless(servers.down().map(silent));
+    let [up, needed, _] = quorum::count_voters(servers);
+    let mut checks = all_answer.unless(servers.down().map(|down| silent(down, up >= needed)));
     checks.extend(versions(servers));
     checks.extend(keys::judge(servers));
     checks.extend(rounds(servers));
@@ -28,23 +29,33 @@ pub(super) fn judge(found: &ClusterFindings) -> Vec<Check> {
     checks
 }
 
-/// The result for a server that does not answer. The error shows the likely cause.
-fn silent((server, error): (&ReportedServer, &str)) -> Check {
+/// The result for a server that does not answer. The error shows the likely cause. Members can be
+/// changed only with a majority.
+fn silent((server, error): (&ReportedServer, &str), has_majority: bool) -> Check {
     let id = server.id;
     let error_has = |words: &[&str]| words.iter().any(|word| error.contains(word));
     let down = |cause: &str| {
         Check::wrong(GROUP, format!("server {id} does not answer"))
             .cause(format!("{cause} ({}: {error})", server.http))
     };
-    let set_http = format!("tenure member set {id} http=HOST:PORT");
+    let (if_lost, when) = match has_majority {
+        true => (
+            format!("If its data is lost: tenure member replace {id}"),
+            "",
+        ),
+        false => (
+            "It can't be replaced until a majority runs".to_owned(),
+            ", once a majority runs",
+        ),
+    };
+    let set_http = format!("tenure member set {id} http=HOST:PORT{when}");
     if error_has(&["refused"]) {
-        down("no program listens there").fix(format!(
-            "start it; its log says why it ended. If its data is lost: tenure member replace {id}"
-        ))
+        down("no program listens there")
+            .fix(format!("start it; its log says why it ended. {if_lost}"))
     } else if error_has(&["no answer", "timed out"]) {
-        down("its process hangs, or its machine or the network to it is down").fix(
-            "check that machine: is it up, does the process run, does a firewall drop packets?",
-        )
+        down("its process hangs, or its machine or the network to it is down").fix(format!(
+            "check that machine: is it up, does the process run, does a firewall drop packets? {if_lost}"
+        ))
     } else if error_has(&["lookup", "not known", "resolve"]) {
         let fix = format!("correct the name in DNS, or the address: {set_http}");
         down("the host name can't be resolved").fix(fix)
@@ -54,7 +65,7 @@ fn silent((server, error): (&ReportedServer, &str)) -> Check {
         ))
     } else if error_has(&["answers at its address"]) {
         down("another member listens there").fix(format!(
-            "if that member has replaced it: tenure member remove {id}. Otherwise correct the address: {set_http}"
+            "if that member has replaced it: tenure member remove {id}{when}. Otherwise correct the address: {set_http}"
         ))
     } else if error_has(&["no HTTP"]) {
         down("another program listens there").fix(format!("correct the address: {set_http}"))

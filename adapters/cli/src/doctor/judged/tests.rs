@@ -159,6 +159,18 @@ fn each_fault_is_named_with_its_cause_and_what_to_do() {
     }
 }
 
+#[test]
+fn a_replacement_is_advised_only_with_a_majority() {
+    for error in ["Connection refused", "no answer within 1 s"] {
+        let mut reports = well();
+        reports["servers"][1] = down(error);
+        assert!(found(&reports)[0].act.ends_with("tenure member replace 2"));
+        reports["servers"][2]["status"].take();
+        let advice = &found(&reports)[0].act;
+        assert!(advice.ends_with("until a majority runs"), "{advice}");
+    }
+}
+
 /// Any user chooses the name of a lock, and an operator pastes the command.
 #[test]
 fn the_name_of_a_stuck_lock_is_one_word_of_the_advised_command() {
