@@ -182,7 +182,8 @@ async fn watch(
             }
             Some(ServerReport::Leads(_)) => {}
             Some(ServerReport::Gone(member, code)) => {
-                if leader.is_none() && code.is_some_and(|code| code != 0) {
+                let is_removed = code == Some(Code::NotPermitted as i32);
+                if leader.is_none() && !is_removed && code.is_some_and(|code| code != 0) {
                     // The server did not start, and has printed why.
                     stop_all(servers, &mut news).await;
                     return Err(Exit::system(format!("server {member} did not start")));
@@ -191,7 +192,10 @@ async fn watch(
                     lost_at = Some(clock::now());
                     reporter.supervises(Err("no server leads".to_owned()));
                 }
-                print(&gone(dev, member, servers[usize::from(member) - 1].pid));
+                match is_removed {
+                    true => print(&removed(member)),
+                    false => print(&gone(dev, member, servers[usize::from(member) - 1].pid)),
+                }
             }
             None => return Ok(()),
         }
@@ -249,6 +253,12 @@ fn gone(dev: &DevServers, member: u16, pid: u32) -> String {
     format!(
         "Server {member} (pid {pid}) has ended. Restart it:  tenure serve --dev{tls} \
          --servers {servers} --port {port} --data {data} --member {member}\n"
+    )
+}
+
+fn removed(member: u16) -> String {
+    format!(
+        "Server {member} was removed from the cluster. If another server has replaced it, start that one with its own command.\n"
     )
 }
 
