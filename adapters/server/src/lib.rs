@@ -23,6 +23,7 @@ mod security;
 mod server;
 pub mod settings;
 pub mod shell;
+mod silence;
 mod web;
 
 pub use boot::check_data;
@@ -32,6 +33,7 @@ pub use join::{JoinError, invitation};
 pub use root::{RootAccess, RootError};
 pub use server::{Server, StartError};
 pub use settings::{ClusterSource, Join, JoinCredential, Settings, SettingsError, TokenKey};
+pub use silence::SILENCE_METRIC;
 pub use tenure_disk::{Counters, Counting, create_private_folder};
 pub use tenure_host::{HostError, Status};
 pub use tenure_http::ask;

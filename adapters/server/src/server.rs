@@ -13,6 +13,7 @@ use crate::room;
 use crate::rotation::{self, Rotation};
 use crate::security::Security;
 use crate::settings::{ClusterSource, Join, Settings};
+use crate::silence::TimedMesh;
 use crate::web::{Serving, Web};
 use prometheus::Registry;
 use std::io;
@@ -55,7 +56,7 @@ type Compiled<'f, T> = Pin<Box<dyn Future<Output = T> + Send + 'f>>;
 
 /// A server that listens at its addresses, and is ready to run.
 pub struct Server {
-    host: Host<Node, FileLog, Mesh>,
+    host: Host<Node, FileLog, TimedMesh>,
     sender: NodeSender,
     counting: Counting,
     web: Serving,
@@ -121,6 +122,7 @@ impl Server {
         drop(spawn(keeping));
 
         let (registry, metrics) = registry(settings, &sender, &listening.given);
+        let mesh = TimedMesh::new(mesh, published.clone(), &registry);
         let (rotation, keyrings) =
             Rotation::new(settings, (&secrets, &security), &published, &sender);
         let served = Served {
