@@ -8,14 +8,18 @@ use crate::exit::{Code, Exit};
 use crate::print::{self, list};
 use crate::table::TablePrinter;
 use crate::web::{self, Ask};
+use join_line::{JoinLine, secure_invitation};
 use serde_json::Value;
 use std::time::Duration;
+use tenure_core::config::ChangeConflict;
 use tenure_core::limits::DISK_PATIENCE;
 use tenure_core::time::HostTime;
-use tenure_core::values::{Address, Invitation, Span};
+use tenure_core::values::{Invitation, Span};
 use tenure_rt::clock;
 use tenure_server::ask::text_at;
 
+mod connected;
+mod join_line;
 mod replace;
 
 /// How long to wait for a leader transfer to begin. A leader gives up after 0.3 s.
@@ -39,30 +43,25 @@ pub(crate) async fn member(verb: &MemberCommand) -> Result<(), Exit> {
         MemberCommand::Set { id, edit } => {
             change("PATCH", &format!("/v1/members/{id}"), edit).await
         }
-        MemberCommand::Add(edit) => add("/v1/members", edit).await,
+        MemberCommand::Add(edit) => add("/v1/members", pairs(&edit.settings)?, edit).await,
         MemberCommand::Replace { id, edit } => {
-            match edit.settings.is_empty() {
-                true => replace::by_invitation(*id, edit).await?,
-                false => add(&format!("/v1/members/{id}:replace"), edit).await?,
-            }
+            replace::replace(*id, edit).await?;
             recommend_rotation(*id, &edit.service).await;
             Ok(())
         }
         MemberCommand::Remove(one) => {
-            on_one("DELETE", one, "", Vec::new()).await?;
+            print_change(&remove(one.id, one.expect, &one.service).await?)?;
             recommend_rotation(one.id, &one.service).await;
             Ok(())
         }
         MemberCommand::Promote { one, quorum_only } => {
             let role = if *quorum_only { "quorum-only" } else { "voter" };
-            on_one("POST", one, ":role", vec![("role", role)]).await
+            on_one(one, ":role", vec![("role", role)]).await
         }
-        MemberCommand::Demote(one) => {
-            on_one("POST", one, ":role", vec![("role", "observer")]).await
-        }
-        MemberCommand::Approve(one) => on_one("POST", one, ":approve", Vec::new()).await,
+        MemberCommand::Demote(one) => on_one(one, ":role", vec![("role", "observer")]).await,
+        MemberCommand::Approve(one) => on_one(one, ":approve", Vec::new()).await,
         MemberCommand::Drain { one, wait } => {
-            on_one("POST", one, ":drain", Vec::new()).await?;
+            on_one(one, ":drain", Vec::new()).await?;
             if !wait {
                 return Ok(());
             }
@@ -70,21 +69,12 @@ pub(crate) async fn member(verb: &MemberCommand) -> Result<(), Exit> {
             let now = leader(&one.service).await?;
             new_leader(&one.service, None, Some(one.id), now, deadline).await
         }
-        MemberCommand::Undrain(one) => on_one("POST", one, ":undrain", Vec::new()).await,
+        MemberCommand::Undrain(one) => on_one(one, ":undrain", Vec::new()).await,
         MemberCommand::Invite {
             settings,
             count,
             service,
-        } => {
-            let form = pairs(settings)?;
-            warn_of_bare_ttl(&form);
-            for _ in 0..*count {
-                let form = form.clone();
-                let invited = ask("POST", "/v1/members:invite", form, None, service).await?;
-                print_invitation(text(&invited["secret"]), service).await?;
-            }
-            Ok(())
-        }
+        } => invite(pairs(settings)?, *count, service).await,
         MemberCommand::Uninvite { hash, service } => {
             // A hash has 64 digits too, so only the printed form shows that this is the secret.
             let is_secret = hash.contains('_') && Invitation::parse(hash).is_some();
@@ -109,22 +99,50 @@ async fn recommend_rotation(gone: u64, service: &Service) {
     }
 }
 
-/// Prints an invitation. With TLS it is all that a new machine needs, so this prints the command
-/// that joins it.
-async fn print_invitation(secret: &str, service: &Service) -> Result<(), Exit> {
-    let invitation = Invitation::parse(secret);
-    let named = invitation.filter(|it| access::is_authority(it.authority()));
-    let Some(invitation) = named else {
-        return print::line(secret);
-    };
-    let at = web::addresses(service).await?;
-    let at = at.first().map_or("HOST:7600", String::as_str);
-    // On loopback a server without this flag lets every local program do everything.
-    let is_loopback = Address::parse(at).is_ok_and(|at| at.is_loopback());
-    let flag = if is_loopback { " --require-keys" } else { "" };
-    print::line(format!(
-        "tenure serve --join {at} --invite {invitation} --data DIR --listen HOST:7600{flag}"
-    ))
+/// Prints invitations. With TLS one is all that a new machine needs, so this prints the command that
+/// joins it.
+async fn invite(form: Vec<(&str, &str)>, count: u8, service: &Service) -> Result<(), Exit> {
+    warn_of_bare_ttl(&form);
+    let addresses = web::addresses(service).await?;
+    let at = [addresses.first().map_or("HOST:7600", String::as_str)];
+    let mut has_tls = true;
+    for _ in 0..count {
+        let invited = ask("POST", "/v1/members:invite", form.clone(), None, service).await?;
+        let secret = text(&invited["secret"]);
+        has_tls = secure_invitation(secret).is_some();
+        match has_tls {
+            true => print::line(JoinLine::new(secret, &at, "").command)?,
+            false => print::line(secret)?,
+        }
+    }
+    if !has_tls {
+        let line = JoinLine::new("INVITATION", &at, "");
+        eprintln!(
+            "tenure: this cluster has no TLS. Start each new server with `{}`, with {}",
+            line.command, line.placeholders
+        );
+    }
+    Ok(())
+}
+
+/// Removes a member. If `members_min` prevents that, the error says what to do.
+async fn remove(id: u64, expect: Option<u64>, service: &Service) -> Result<Value, Exit> {
+    let path = format!("/v1/members/{id}");
+    let removed = ask("DELETE", &path, Vec::new(), expect, service).await;
+    let too_few = ChangeConflict::MembersMin.to_string();
+    if !removed
+        .as_ref()
+        .is_err_and(|it| it.message.contains(&too_few))
+    {
+        return removed;
+    }
+    let config = web::get(service, "/v1/config").await?;
+    let wanted = config["members_min"].as_u64().unwrap_or_default();
+    Err(Exit::refused(format!(
+        "server {id} can't be removed, because members_min requires {wanted} members. Run `tenure config set members_min={}`, \
+         and repeat this command. Raise the setting again when a new server has joined",
+        wanted.saturating_sub(1)
+    )))
 }
 
 /// Warns about a `ttl` without a unit, which counts milliseconds.
@@ -136,14 +154,9 @@ fn warn_of_bare_ttl(form: &[(&str, &str)]) {
     }
 }
 
-async fn on_one(
-    method: &'static str,
-    one: &One,
-    verb: &str,
-    form: Vec<(&str, &str)>,
-) -> Result<(), Exit> {
+async fn on_one(one: &One, verb: &str, form: Vec<(&str, &str)>) -> Result<(), Exit> {
     let path = format!("/v1/members/{}{verb}", one.id);
-    print_change(&ask(method, &path, form, one.expect, &one.service).await?)
+    print_change(&ask("POST", &path, form, one.expect, &one.service).await?)
 }
 
 async fn transfer(to: Option<u64>, service: &Service) -> Result<(), Exit> {
@@ -216,8 +229,7 @@ fn stays(to: Option<u64>, now: Option<u64>) -> String {
 }
 
 /// Adds a server, and says how to start it.
-async fn add(path: &str, edit: &Edit) -> Result<(), Exit> {
-    let form = pairs(&edit.settings)?;
+async fn add(path: &str, form: Vec<(&str, &str)>, edit: &Edit) -> Result<(), Exit> {
     let added = ask("POST", path, form, edit.expect, &edit.service).await?;
     print_change(&added)?;
     let id = &added["id"];

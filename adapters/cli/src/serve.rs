@@ -85,6 +85,7 @@ fn settings(serve: &Serve) -> Result<(Settings, Option<String>), Exit> {
         let mut settings = Settings::at(at, origin, data, token_key).map_err(Exit::config)?;
         settings.names.clone_from(&serve.names);
         settings.require_keys = serve.require_keys;
+        settings.member.location = serve.location.clone().unwrap_or_default();
         let founds = serve.bootstrap || serve.restore.is_some();
         let founded = founds.then(|| founded(&settings));
         return Ok((settings, founded));
@@ -194,6 +195,15 @@ fn founded(settings: &Settings) -> String {
     )
 }
 
+/// The warning for an operator who has founded a cluster on loopback.
+fn founded_without_tls() -> String {
+    format!(
+        "Tenure {}: new cluster on loopback, no TLS: every local program has full access. For TLS and API keys, \
+         start with --require-keys, or with another address than loopback\n",
+        env!("CARGO_PKG_VERSION")
+    )
+}
+
 /// Runs one server until an operator or a signal stops it, or until its role changes. In the second
 /// case it continues: it is opened again at once. `patience` is how long its addresses may still be
 /// in use.
@@ -218,8 +228,10 @@ async fn one(
         () = &mut asked => return Ok(ControlFlow::Break(())),
     };
     log::name(server.id()); // a server that has just joined knows its number now
-    if let Some(banner) = banner.filter(|_| serve.dev || server.has_tls()) {
-        print(&banner);
+    match banner {
+        Some(banner) if serve.dev || server.has_tls() => print(&banner),
+        Some(_) => print(&founded_without_tls()),
+        None => {}
     }
     let sender = server.sender();
     if let Some(parent) = parent {

@@ -28,7 +28,7 @@ pub(crate) struct Serve {
     /// Run a development server: on loopback, without a configuration.
     #[arg(long, conflicts_with = "config")]
     pub(crate) dev: bool,
-    /// Let the development server use TLS. Servers at other addresses than loopback always do.
+    /// Let the development server use TLS. With --listen on loopback, use --require-keys; at other addresses TLS is always on.
     #[arg(long, requires = "dev", conflicts_with_all = ["config", "listen", "bootstrap", "restore"])]
     pub(crate) tls: bool,
     /// Refuse clients without an API key on loopback, too, as behind a proxy. Operators use --root.
@@ -66,6 +66,9 @@ pub(crate) struct Serve {
     /// File with the invitation that `tenure member invite` printed.
     #[arg(long, value_name = "FILE", requires = "join", conflicts_with_all = NOT_JOIN)]
     pub(crate) token_file: Option<PathBuf>,
+    /// Where a server that joins is, from large to small: au.perth.dh4. The cluster's `leader_location` can name it.
+    #[arg(long, value_name = "PLACE", requires = "join", conflicts_with = "config", conflicts_with_all = NOT_JOIN)]
+    pub(crate) location: Option<String>,
     /// Host by which others reach this server, if it differs from --listen: a name, or the outer address of a container or router.
     #[arg(long, value_name = "HOST", requires = "listen", conflicts_with_all = NOT_LISTEN)]
     pub(crate) advertise: Option<String>,
@@ -120,6 +123,8 @@ mod tests {
         for (option, ways) in [
             ("--join h:1 --invite i", &[config, listen][..]),
             ("--join h:1 --token-file f", &[config, listen]),
+            ("--join h:1 --location l", &[listen]),
+            ("--location l", &[]),
             ("--invite i", &[]),
             ("--token-file f", &[]),
             ("--advertise h", &[listen]),

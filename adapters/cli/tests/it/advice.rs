@@ -23,11 +23,11 @@ pub(crate) fn shell(folder: &Path, line: &str) -> Command {
     shell
 }
 
-fn run(folder: &Path, line: &str) -> Output {
+pub(crate) fn run(folder: &Path, line: &str) -> Output {
     shell(folder, line).output().expect("there is a shell")
 }
 
-fn printed(output: &Output) -> String {
+pub(crate) fn printed(output: &Output) -> String {
     String::from_utf8_lossy(&[&output.stdout[..], &output.stderr].concat()).into_owned()
 }
 

@@ -18,6 +18,7 @@ mod progress;
 mod receiver;
 mod recipes;
 mod refused;
+mod replace;
 mod run;
 mod serve;
 mod server_signals;
