@@ -33,7 +33,7 @@ async fn by_addresses<'a>(
         // The cluster recognizes a request that it has carried out before.
         let added = add(&path, form, edit).await;
         return added.map_err(|exit| match exit.message.ends_with("(not-found)") {
-            true => Exit::new(Code::Usage, no_server(id, "add")),
+            true => Exit::new(Code::Usage, no_server(id, "`tenure member add`")),
             false => exit,
         });
     };
@@ -56,7 +56,8 @@ async fn by_addresses<'a>(
 /// Removes server `id`, which must be down, and prints the command that starts its successor.
 async fn by_invitation(id: u64, members: &[Value], edit: &Edit) -> Result<(), Exit> {
     let service = &edit.service;
-    let old = find(members, id).ok_or_else(|| Exit::refused(no_server(id, "invite")))?;
+    let old =
+        find(members, id).ok_or_else(|| Exit::refused(no_server(id, "`tenure member invite`")))?;
     let planned = |it: &Value| Some((it["id"].as_u64()?, successor(it)?));
     let mut planned = members.iter().filter_map(planned);
     if let Some((old, next)) = planned.find(|(old, next)| [*old, *next].contains(&id)) {
@@ -126,11 +127,9 @@ fn successor(member: &Value) -> Option<u64> {
     member["next"]["make_room_for"].as_u64()
 }
 
-/// The message for a number that no member has. `verb` is the one that admits a new server.
-fn no_server(id: u64, verb: &str) -> String {
-    format!(
-        "there is no server {id}. If it is already removed, `tenure member {verb}` admits a new one"
-    )
+/// The message for a number that no member has. `command` admits a new server.
+fn no_server(id: u64, command: &str) -> String {
+    format!("there is no server {id}. If it is already removed, {command} admits a new one")
 }
 
 /// The refusal of a second successor. Both would stay in the cluster.
