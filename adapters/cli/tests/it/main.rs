@@ -19,6 +19,7 @@ mod progress;
 mod receiver;
 mod recipes;
 mod refused;
+mod replace;
 mod run;
 mod serve;
 mod server_signals;
