@@ -303,7 +303,11 @@ fn a_user_has_its_rights_and_no_more(hosts: &Hosts) -> String {
 
 fn an_api_key_that_ends_soon_is_announced(hosts: &Hosts) {
     hosts.user("brief", &["--ttl", "20d"]);
-    hosts.logs(&["an API key ends soon", "tenure user key 'brief'", "days=19"]);
+    hosts.logs(&[
+        "an API key expires soon",
+        "tenure user key 'brief'",
+        "days=19",
+    ]);
     let doctor = text(&hosts.tenure(CLIENT, "doctor").stdout);
     assert!(
         doctor.contains("an API key of brief expires in 19 days"),

@@ -1,4 +1,4 @@
-//! Announces API keys that end soon, by a metric and in the log. Once a key has ended, its clients are refused.
+//! Announces API keys that expire soon, by a metric and in the log. Once a key has expired, its clients are refused.
 
 use crate::metrics::as_gauge;
 use prometheus::IntGauge;
@@ -23,7 +23,7 @@ pub(super) struct ApiKeys {
 }
 
 impl ApiKeys {
-    /// Sets the metric `ends` to the end of the first key. The leader also logs each key that ends soon, once a day.
+    /// Sets the metric `ends` to the end of the first key. The leader also logs each key that expires soon, once a day.
     pub(super) fn look(&mut self, view: &View<'_>, now: HostTime, ends: &IntGauge) {
         let shared = view.machine.shared();
         let mark = Some(shared.mark());
@@ -49,7 +49,7 @@ impl ApiKeys {
                 tracing::warn!(
                     user,
                     days,
-                    "an API key ends soon; to create another one, run {act}"
+                    "an API key expires soon; to create another one, run {act}"
                 );
             }
         }
