@@ -116,7 +116,9 @@ fn show(config: &Value) -> Result<(), Exit> {
     let cluster = format!("cluster {cluster}   change {change} {hash}   epoch {epoch}");
     let members_min = format!("members_min {}", config["members_min"]);
     let location = format!("leader_location {}", word(&config["leader_location"]));
-    print::lines([&cluster, &members_min, location.trim_end(), ""])?;
+    let rights = format!("rights {}", word(&config["rights"]));
+    let (location, rights) = (location.trim_end(), rights.trim_end());
+    print::lines([&cluster, &members_min, location, rights, ""])?;
     TablePrinter::new(MEMBER).page(list(&config["members"]).iter().map(member_row))?;
     print::line("")?;
     show_zones(config)

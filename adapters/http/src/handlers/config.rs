@@ -41,6 +41,8 @@ documents! {
             .collect(),
         members_min: u8 = shared.policy().members_min,
         leader_location: &'a str = &shared.policy().leader_location,
+        /// Whether permissions are enforced: `on`, `warn` or `off`.
+        rights: &'static str = shared.rights().enforcement().name(),
     }
 
     /// A member of the cluster.
