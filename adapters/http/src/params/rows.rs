@@ -16,6 +16,7 @@ use super::field::ValueSyntax::{
 use super::field::{FieldSpec, Parameter};
 use super::parts;
 use super::values::{self, Pick, ROLES};
+use crate::fields::BODY_BYTES_MAX;
 use std::num::NonZeroU32;
 use tenure_core::config::{Access, Enforcement, Role};
 use tenure_core::ids::{Fence, NodeId, RequestSeq, TicketId, Version};
@@ -59,6 +60,9 @@ const LOCKS: &str = r#"{"type": "array", "minItems": 1, "maxItems": 64, "items":
     "type": "object", "additionalProperties": false, "properties": {
         "lock": {"type": "string"}, "key_values": {"type": "object"}, "mode": {"type": "string"},
         "permits": {"type": "integer"}, "capacity": {"type": "integer"}}}}"#;
+
+/// The schema of an exit status, which has 32 bits with or without a sign.
+const EXIT_STATUS: &str = r#"{"type": "integer", "minimum": -2147483648, "maximum": 4294967295}"#;
 
 /// The field, header or part of an address with this name.
 pub(crate) fn described(name: &str) -> &'static FieldSpec {
@@ -274,7 +278,8 @@ fields! {
     delay: Span = Checked(duration::at_most::<ITEM_DELAY_MS_MAX>), Time, "10m", "The time until the item joins its channel; at most a year.";
     attempts: Option<NonZeroU32> = Parsed(values::bound, "expected a number from 1, or none"), Pattern("^([1-9][0-9]*|none)$"), "3",
         "The most attempts, after which the item is kept as failed. `none`: it is retried without end. Default: 10.";
-    exit_status: i32 = By(values::count), Number(0, i32::MAX as u64), "3", "The exit status of the command that failed.";
+    exit_status: i32 = Parsed(values::exit_status, "expected a whole number of 32 bits, such as 3, or -9 for signal 9"),
+        Json(EXIT_STATUS), "3", "The exit status of the command that failed. It may be negative, such as -9 for signal 9.";
     retry: bool = Parsed(values::is_back, "expected front or back"), One(&["front", "back"]), "back",
         "The position of the item in its channel after a failed attempt. Default: `front`.";
     order: ChannelOrder = Parsed(values::order, "expected oldest, round-robin, random or priority"),
@@ -293,7 +298,8 @@ namesakes! {
         "Only matching pairs, such as `kind=\"web\"`. A limit has the pairs of its group and `_limit`, a channel its own and `_queue`, and a queue only `_queue`.";
     claim_value as value: String = By(values::text), Text(VALUE_BYTES_MAX), "10.0.0.7:9000",
         "A text that the grant writes on the lock in the same step, such as a leader's address. Not with several locks, `limits` or `reentrant`.";
-    failure_reason as reason: String = By(values::text), Text(REASON_BYTES_MAX), "no such image", "Why the attempt failed. The item keeps this.";
+    failure_reason as reason: String = By(values::failure_reason), Text(BODY_BYTES_MAX), "no such image",
+        "Why the attempt failed. The item keeps the first 255 bytes.";
     row_sort as sort: Order = ORDER, Text(NAME_BYTES_MAX), "-kind", "Sort by the values of these pairs, or by `random(NUMBER)`.";
     item_state as state: ItemState = Parsed(values::item_state, "expected waiting, delayed, retrying, taken or failed"),
         One(&["waiting", "delayed", "retrying", "taken", "failed"]), "failed", "Only items in this state.";

@@ -9,7 +9,7 @@ use std::borrow::Cow;
 use std::str::FromStr;
 use tenure_core::config::Role;
 use tenure_core::ids::{NodeId, RequestSeq};
-use tenure_core::limits::{IDENTIFIER_BYTES_MAX, ITEM_BYTES_MAX, PERMITS_MAX};
+use tenure_core::limits::{IDENTIFIER_BYTES_MAX, ITEM_BYTES_MAX, PERMITS_MAX, REASON_BYTES_MAX};
 use tenure_core::machine::command::Mode;
 use tenure_core::machine::key::{Key, locks_doubt};
 use tenure_core::machine::tags::Tags;
@@ -92,6 +92,19 @@ pub(super) fn word(field: &FieldSpec, value: RawField<'_>) -> Result<String, Pro
 pub(super) fn text(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
     let text = value.text(field.name())?.into_owned();
     at_most(field.bytes_max(), field, text)
+}
+
+/// Why an attempt failed. A long text is shortened, because a refusal would leave the item taken.
+pub(super) fn failure_reason(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
+    let mut reason = plain(field, value)?;
+    reason.truncate(reason.floor_char_boundary(REASON_BYTES_MAX));
+    Ok(reason)
+}
+
+/// The exit status of a command. Python reports a signal as a negative number, and Windows a crash
+/// as an unsigned one of 32 bits.
+pub(super) fn exit_status(text: &str) -> Option<i32> {
+    number(text).or_else(|| number(text).map(u32::cast_signed))
 }
 
 /// The identifier of a session: any text, or typed pairs in JSON.

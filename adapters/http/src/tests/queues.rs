@@ -108,6 +108,24 @@ fn a_failed_item_names_its_worker_and_the_cause() {
 }
 
 #[test]
+fn a_long_reason_or_an_unusual_exit_status_ends_the_attempt() {
+    test(async {
+        let world = World::real().await;
+        let reason = "%C3%A9".repeat(200);
+        for status in ["-9", "3221225477"] {
+            world.push("attempts=1").await;
+            let taken = world.take("holder=ann").await;
+            let report = format!(":fail?exit_status={status}&reason={reason}");
+            let got = world.by_grant(M::POST, &taken, &report).await;
+            assert_eq!(got.status, 200, "{}", got.text);
+        }
+        let cause = |status: i32| json!({"worker": "ann", "exit_status": status, "reason": "é".repeat(127)});
+        let causes = json!([cause(-9), cause(-1_073_741_819)]);
+        assert_eq!(world.items("", "last_failure").await, causes);
+    });
+}
+
+#[test]
 fn lists_and_events_have_a_claim_that_waits_for_a_limit() {
     test(async {
         let world = World::real().await;
