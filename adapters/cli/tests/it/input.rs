@@ -301,6 +301,25 @@ fn a_slip_that_switches_a_protection_off_is_named() {
 }
 
 #[test]
+fn an_override_that_may_have_a_mistyped_name_earns_a_warning() {
+    let service = Service::start();
+    service.line("limit add per-repo --group repo --max 3");
+    let told = service.notices("limit override per-repo rpeo=web --max 0");
+    let doubt = r#""rpeo" is not in the limit's group {repo}"#;
+    assert!(told.contains(doubt), "{told}");
+    let meant = "limit override per-repo repo=api,branch=main --max 0";
+    assert_eq!(service.notices(meant), "");
+}
+
+#[test]
+fn the_configuration_shows_whether_permissions_are_enforced() {
+    let service = Service::start();
+    assert!(service.line("config show").contains("\nrights on\n"));
+    service.line("config set rights=off");
+    assert!(service.line("config show").contains("\nrights off\n"));
+}
+
+#[test]
 fn a_rule_check_of_willow_is_a_claim_for_limits() {
     let service = Service::start();
     service.line("limit add first --group key1,key2 --max 1");

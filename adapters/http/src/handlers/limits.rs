@@ -15,7 +15,7 @@ use tenure_core::machine::command::{Acquire, Client};
 use tenure_core::machine::key::{Key, check_name};
 use tenure_core::node::input::{Ask, Query};
 use tenure_core::node::output::{Failure, Reply};
-use tenure_core::query::{LimitQuery, LimitView, Paging, RowPage};
+use tenure_core::query::{Group, LimitQuery, LimitView, Paging, RowPage};
 
 /// The overrides that are shown with their limit.
 const OVERRIDES_SHOWN_MAX: usize = 100;
@@ -61,11 +61,13 @@ documents! {
     }
 
     /// A limit with its overrides, or an override.
-    struct OneLimitBody<'a> of(limit: &'a LimitView, overrides: &'a [LimitView]) {
+    struct OneLimitBody<'a> of(limit: &'a LimitView, overrides: &'a [LimitView], warnings: Vec<String>) {
         #[serde(flatten)]
         limit: LimitBody<'a> = LimitBody::of(limit),
         /// The first 100 overrides of a limit.
         overrides?: Vec<LimitBody<'a>> = overrides.iter().map(LimitBody::of).collect(),
+        /// Warnings about the request.
+        warnings?: Vec<String>,
     }
 
     /// A limit or an override that was removed.
@@ -104,7 +106,8 @@ pub(crate) async fn list(context: Context, fields: Box<LimitsParams>) -> Answere
 
 pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> Answered {
     let is_stale = fields.stale.unwrap_or_default();
-    let shown = shown(&context, StatusCode::OK, is_stale).await?;
+    let (page, slot) = named(&context, is_stale).await?;
+    let shown = shown(StatusCode::OK, &page, slot, Vec::new())?;
     Ok(labelled(shown, is_stale))
 }
 
@@ -127,8 +130,45 @@ pub(crate) async fn put(context: Context, given: Box<LimitOrRule>) -> Answered {
         (answer, slot) => return Err(refused(answer, slot)),
     };
     // The errors of a query say that nothing was changed.
-    let shown = shown(&context, status, false).await;
-    shown.map_err(|_| Problem::failed(&Failure::Unknown))
+    let unknown = |_| Problem::failed(&Failure::Unknown);
+    let (page, slot) = named(&context, false).await.map_err(unknown)?;
+    let warnings = match page.rows.first() {
+        Some(row) => override_warning(&context, row).await,
+        None => None,
+    };
+    shown(status, &page, slot, warnings.into_iter().collect()).map_err(unknown)
+}
+
+/// The warning for an override that may have a mistyped name in its group.
+async fn override_warning(context: &Context, row: &LimitView) -> Option<String> {
+    let (limit, _) = row.name.split_once('/')?;
+    let query = LimitQuery {
+        name: Some(limit.to_owned()),
+        pairs: None,
+        paging: Paging {
+            limit: 1,
+            ..Paging::default()
+        },
+    };
+    // This server has just read the override, so it has the limit too.
+    let (page, _) = read(context, query, true).await.ok()?;
+    doubt_as_override_of(&row.group, &page.rows.first()?.group)
+}
+
+/// Warns if an override gives a value to a name that its limit lacks, and none to a name that its
+/// limit has.
+fn doubt_as_override_of(group: &Group, limit: &Group) -> Option<String> {
+    let (own, of_limit) = (group.pairs(), limit.pairs());
+    let is_of_limit = |name: &String| of_limit.iter().any(|(it, _)| it == name);
+    let mut with_value = own.iter().filter(|(_, value)| value.is_some());
+    let (extra, _) = with_value.find(|(name, _)| !is_of_limit(name))?;
+    let mut without_value = own.iter().filter(|(_, value)| value.is_none());
+    without_value.any(|(name, _)| is_of_limit(name)).then(|| {
+        format!(
+            "{extra:?} is not in the limit's group {{{limit}}}, so the override applies only to \
+             claims that have all of {{{group}}}: check its spelling"
+        )
+    })
 }
 
 /// Removes an override, or a limit with its overrides.
@@ -172,14 +212,14 @@ pub(crate) async fn warnings(context: &Context, pairs: Key) -> Vec<String> {
     };
     match read(&context.itself(), query, true).await {
         Ok((page, _)) if page.rows.is_empty() => vec![format!(
-            "no limit applies to {pairs}, so this claim excludes no other: compare its pairs with GET /v1/limits"
+            "no limit applies to {pairs}: compare the pairs with GET /v1/limits"
         )],
         Ok(_) | Err(_) => Vec::new(),
     }
 }
 
-/// The limit or override in the address, as it is.
-async fn shown(context: &Context, status: StatusCode, is_stale: bool) -> Answered {
+/// Reads the override in the address, or the limit and its overrides.
+async fn named(context: &Context, is_stale: bool) -> Result<(RowPage<LimitView>, Slot), Problem> {
     let query = LimitQuery {
         name: Some(name_in(context)?),
         pairs: None,
@@ -188,10 +228,19 @@ async fn shown(context: &Context, status: StatusCode, is_stale: bool) -> Answere
             ..Paging::default()
         },
     };
-    let (page, slot) = read(context, query, is_stale).await?;
+    read(context, query, is_stale).await
+}
+
+/// The answer with the first row of a page, and its overrides.
+fn shown(
+    status: StatusCode,
+    page: &RowPage<LimitView>,
+    slot: Slot,
+    warnings: Vec<String>,
+) -> Answered {
     let none = || Problem::refused(Refusal::NoSuchLimit, None, slot);
     let (limit, overrides) = page.rows.split_first().ok_or_else(none)?;
-    let body = OneLimitBody::of(limit, overrides);
+    let body = OneLimitBody::of(limit, overrides, warnings);
     Ok(document(status, JSON, Some(slot), &body))
 }
 

@@ -261,6 +261,38 @@ fn a_slip_about_limits_is_named() {
     });
 }
 
+#[test]
+fn an_override_that_may_have_a_mistyped_name_earns_a_warning() {
+    test(async {
+        let world = World::real().await;
+        world.put_limit("a", "group=repo&max=3").await;
+        for (name, group, is_doubtful) in [
+            ("typo", "rpeo=web", true),
+            ("web", "repo=web", false),
+            ("main", "repo=web,branch=main", false),
+            ("nightly", "nightly", false),
+        ] {
+            let (name, body) = (
+                format!("a/overrides/{name}"),
+                format!("group={group}&max=0"),
+            );
+            let got = world.put_limit(&name, &body).await;
+            let has_warning = got.text.contains("is not in the limit's group {repo}");
+            assert_eq!((got.status.as_u16(), has_warning), (201, is_doubtful));
+        }
+    });
+}
+
+#[test]
+fn a_claim_to_which_no_limit_applies_is_told_only_that() {
+    test(async {
+        let world = World::real().await;
+        let got = world.post("/v1/locks/x?limits=rpo=web").await;
+        let warning = r#"no limit applies to {rpo="web"}: compare the pairs with GET /v1/limits"#;
+        assert_eq!(got.json()["warnings"], json!([warning]));
+    });
+}
+
 /// The rules of Willow's example, each with its maximum.
 const RULES: [(&str, &str, u32); 2] = [
     (
