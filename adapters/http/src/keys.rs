@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde_json::value::RawValue;
 use std::fmt::Write;
 use std::str::FromStr;
-use tenure_core::machine::key::{Key, Value};
+use tenure_core::machine::key::{Key, KeyError, Value};
 use tenure_core::query::Group;
 use tenure_core::values;
 
@@ -43,7 +43,7 @@ pub(crate) fn of_pairs(field: &'static str, json: &RawValue) -> Result<Key, Prob
         .iter()
         .map(|(name, it)| (&**name, it.clone()))
         .collect();
-    Key::from_pairs(&pairs).map_err(|error| Problem::bad_value(field, error.to_string()))
+    Key::from_pairs(&pairs).map_err(|error| refusal(field, &error))
 }
 
 /// Parses the group of a limit: a list of names, or typed pairs in which `null` accepts every value.
@@ -64,7 +64,15 @@ pub(crate) fn of_group(field: &'static str, json: &RawValue) -> Result<Group, Pr
         .iter()
         .map(|(name, it)| (&**name, it.clone()))
         .collect();
-    Group::of(&pairs).map_err(|error| Problem::bad_value(field, error.to_string()))
+    Group::of(&pairs).map_err(|error| refusal(field, &error))
+}
+
+/// The error for the pairs in `field`, which need not be the name of a lock.
+fn refusal(field: &'static str, error: &KeyError) -> Problem {
+    match error {
+        KeyError::Empty => Problem::bad_value(field, "it is empty: give at least one pair"),
+        error => Problem::bad_value(field, error.to_string()),
+    }
 }
 
 /// The members of the object in `field`, each with the value that `read` finds in it.

@@ -151,12 +151,25 @@ pub(crate) fn status_of(code: Code) -> StatusCode {
     }
 }
 
+/// Escapes line ends and other control characters. A message may repeat a part of the request, and
+/// clients print it.
+fn on_one_line(text: Cow<'static, str>) -> Cow<'static, str> {
+    if !text.contains(char::is_control) {
+        return text;
+    }
+    let visible = |letter: char| match letter.is_control() {
+        true => letter.escape_default().collect(),
+        false => String::from(letter),
+    };
+    text.chars().map(visible).collect::<String>().into()
+}
+
 impl Document {
     fn new(code: Code, detail: impl Into<Cow<'static, str>>) -> Box<Self> {
         Box::new(Self {
             code,
             status: status_of(code),
-            detail: detail.into(),
+            detail: on_one_line(detail.into()),
             field: None,
             holders: Vec::new(),
             position: None,

@@ -62,9 +62,9 @@ pub(super) fn lives(text: &str) -> Result<Lives, String> {
     }
 }
 
-/// The timeout of a wait. `forever` is the longest one.
+/// The timeout of a wait. `forever` and `unlimited` are the longest one.
 pub(super) fn wait(text: &str) -> Result<Span, String> {
-    match keyword(text) == "forever" {
+    match matches!(&*keyword(text), "forever" | "unlimited") {
         true => Ok(Span::of_ms(WAIT_MS_MAX)),
         false => at_most::<WAIT_MS_MAX>(text),
     }

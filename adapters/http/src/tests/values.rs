@@ -161,3 +161,42 @@ fn a_zone_is_bounded_as_its_document_says() {
         );
     });
 }
+
+#[test]
+fn the_longest_wait_has_two_names() {
+    test(async {
+        let world = World::real().await;
+        for (wait, status) in [("forever", 200), ("Unlimited", 200), ("none", 400)] {
+            let got = world.post(&format!("/v1/locks/{wait}?wait={wait}")).await;
+            assert_eq!(got.status, status, "{}", got.text);
+        }
+    });
+}
+
+#[test]
+fn empty_pairs_are_not_called_the_name_of_a_lock() {
+    test(async {
+        let world = World::real().await;
+        for (method, address, field, empty) in [
+            (M::POST, "/v1/queues/q/items", "channel", "{}"),
+            (M::POST, "/v1/locks", "limits", "{}"),
+            (M::PUT, "/v1/limits/a", "group", "[]"),
+        ] {
+            let body = format!(r#"{{"{field}": {empty}}}"#);
+            let got = world.ask(method, address, &[JSON], &body).await;
+            got.is_problem(400, "bad-value", Some(field));
+            assert_eq!(got.str("detail"), "it is empty: give at least one pair");
+        }
+    });
+}
+
+#[test]
+fn an_error_escapes_the_line_ends_that_it_repeats() {
+    test(async {
+        let world = World::real().await;
+        for address in ["/v1/users/a%0Ab", "/v1/zones/a%0Ab/limits/c"] {
+            let got = world.ask(M::DELETE, address, &[], "").await;
+            assert!(got.str("detail").ends_with(r" a\nb"), "{}", got.text);
+        }
+    });
+}
