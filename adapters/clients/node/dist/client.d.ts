@@ -9,7 +9,7 @@ export interface Cancellable {
 export interface ClaimOptions extends Cancellable {
     /** How long the lock outlasts its last renewal. Default: 30 s. */
     ttl?: Duration;
-    /** How long to wait; 0 tries once. Default: for ever. */
+    /** How long to wait; 0 tries once. Default: `"forever"`. */
     wait?: Duration;
     /** With `false` the lock ends after its ttl. */
     renew?: boolean;

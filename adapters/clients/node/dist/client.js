@@ -1,7 +1,7 @@
 import { acquire } from "./claim.js";
 import { Item, Leadership, Lock } from "./lock.js";
 import { settingsOf } from "./settings.js";
-import { briefly, millis, span } from "./time.js";
+import { briefly, millis, span, timeoutMillis } from "./time.js";
 import { Transport, lockPath } from "./transport.js";
 /** An observer reads the lock again after this time, since its server may be cut off. */
 const OBSERVE_MS = { wait: 5000, silence: 7000 };
@@ -106,7 +106,7 @@ export class Client {
             path,
             fields,
             ttl: millis("ttl", ttl),
-            wait: millis("wait", wait),
+            wait: timeoutMillis("wait", wait),
             renews: renew,
             signal,
         });

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
-import { millis } from "./time.js";
+import { timeoutMillis } from "./time.js";
 /** The likely place of a server's HTTP port, which is one below its native port. */
 export class Address extends URL {
     /** The other port that it may be, if the user has named a port. */
@@ -30,7 +30,7 @@ export function settingsOf(options, env) {
         ca: authority,
         zone: bare(zone ?? env["TENURE_ZONE"]),
         holder: holder ?? `${hostname()}:${process.pid}`,
-        patience: millis("patience", patience ?? "30s"),
+        patience: timeoutMillis("patience", patience ?? "30s"),
     };
 }
 /** The text without the spaces, byte order mark and quotes around it, unless nothing is left. */

@@ -2,6 +2,8 @@
 export type Duration = number | string;
 /** The milliseconds of the option `name`. */
 export declare function millis(name: string, duration: Duration): number;
+/** The milliseconds of the timeout `name`, which may also be `"forever"` or `"unlimited"`. */
+export declare function timeoutMillis(name: string, duration: Duration): number;
 /** A time as the servers read it. */
 export declare function span(ms: number): string;
 /**

@@ -24,6 +24,10 @@ export function millis(name, duration) {
         return sum;
     throw new RangeError(`${name} is "${duration}": give a number of milliseconds, or text with units, such as "1m30s"`);
 }
+/** The milliseconds of the timeout `name`, which may also be `"forever"` or `"unlimited"`. */
+export function timeoutMillis(name, duration) {
+    return /^\s*(forever|unlimited)\s*$/i.test(String(duration)) ? Infinity : millis(name, duration);
+}
 /** A time as the servers read it. */
 export function span(ms) {
     return `${Math.ceil(ms)}ms`;

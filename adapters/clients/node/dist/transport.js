@@ -67,6 +67,7 @@ export class Transport {
                     this.#preferred = this.#servers.indexOf(server);
                     if (outcome instanceof Error)
                         throw outcome;
+                    emitWarnings(outcome.body);
                     return outcome;
                 }
                 failures.set(server, outcome);
@@ -124,6 +125,12 @@ export class Transport {
         const hasNone = this.#servers.every((server) => failures.get(server)?.code === "ECONNREFUSED");
         return new Unavailable(`${hasNone ? NO_SERVER : "no server served the request"}: ${each.join("; ")}`);
     }
+}
+/** Passes on the server's warnings about a request. Node.js prints them to standard error. */
+function emitWarnings(body) {
+    const { lock, warnings = [] } = (body ?? {});
+    for (const warning of warnings)
+        process.emitWarning(lock ? `${lock}: ${warning}` : warning, "TenureWarning");
 }
 /** Whether a late copy could do harm. A release cannot, since its fence has ended. */
 function needsDeadline({ method, key, token }) {

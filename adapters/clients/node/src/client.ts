@@ -3,7 +3,7 @@ import type { Lease } from "./lease.js";
 import { Item, Leadership, Lock } from "./lock.js";
 import type * as api from "./openapi.js";
 import { type ClientOptions, settingsOf } from "./settings.js";
-import { type Duration, briefly, millis, span } from "./time.js";
+import { type Duration, briefly, millis, span, timeoutMillis } from "./time.js";
 import { Transport, lockPath } from "./transport.js";
 
 /** An observer reads the lock again after this time, since its server may be cut off. */
@@ -17,7 +17,7 @@ export interface Cancellable {
 export interface ClaimOptions extends Cancellable {
     /** How long the lock outlasts its last renewal. Default: 30 s. */
     ttl?: Duration;
-    /** How long to wait; 0 tries once. Default: for ever. */
+    /** How long to wait; 0 tries once. Default: `"forever"`. */
     wait?: Duration;
     /** With `false` the lock ends after its ttl. */
     renew?: boolean;
@@ -166,7 +166,7 @@ export class Client {
             path,
             fields,
             ttl: millis("ttl", ttl),
-            wait: millis("wait", wait),
+            wait: timeoutMillis("wait", wait),
             renews: renew,
             signal,
         });

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
-import { type Duration, millis } from "./time.js";
+import { type Duration, timeoutMillis } from "./time.js";
 
 export interface ClientOptions {
     /**
@@ -62,7 +62,7 @@ export function settingsOf(options: ClientOptions, env: Record<string, string | 
         ca: authority,
         zone: bare(zone ?? env["TENURE_ZONE"]),
         holder: holder ?? `${hostname()}:${process.pid}`,
-        patience: millis("patience", patience ?? "30s"),
+        patience: timeoutMillis("patience", patience ?? "30s"),
     };
 }
 

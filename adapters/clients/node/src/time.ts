@@ -29,6 +29,11 @@ export function millis(name: string, duration: Duration): number {
     );
 }
 
+/** The milliseconds of the timeout `name`, which may also be `"forever"` or `"unlimited"`. */
+export function timeoutMillis(name: string, duration: Duration): number {
+    return /^\s*(forever|unlimited)\s*$/i.test(String(duration)) ? Infinity : millis(name, duration);
+}
+
 /** A time as the servers read it. */
 export function span(ms: number): string {
     return `${Math.ceil(ms)}ms`;

@@ -114,6 +114,7 @@ export class Transport {
                 if (!(outcome instanceof Error) || isFinal(outcome)) {
                     this.#preferred = this.#servers.indexOf(server);
                     if (outcome instanceof Error) throw outcome;
+                    emitWarnings(outcome.body);
                     return outcome;
                 }
                 failures.set(server, outcome);
@@ -174,6 +175,12 @@ export class Transport {
         const hasNone = this.#servers.every((server) => failures.get(server)?.code === "ECONNREFUSED");
         return new Unavailable(`${hasNone ? NO_SERVER : "no server served the request"}: ${each.join("; ")}`);
     }
+}
+
+/** Passes on the server's warnings about a request. Node.js prints them to standard error. */
+function emitWarnings(body: unknown): void {
+    const { lock, warnings = [] } = (body ?? {}) as { lock?: string; warnings?: string[] };
+    for (const warning of warnings) process.emitWarning(lock ? `${lock}: ${warning}` : warning, "TenureWarning");
 }
 
 /** Whether a late copy could do harm. A release cannot, since its fence has ended. */

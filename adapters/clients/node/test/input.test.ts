@@ -67,3 +67,29 @@ test("durations have the units that the servers read", async (t) => {
     assert.doesNotThrow(() => new Client({ urls, patience: " 1M 30s" }));
     for (const patience of ["1 month", "30"]) assert.throws(() => new Client({ urls, patience }), /with units/);
 });
+
+test("a wait and the patience may be endless, but not a ttl", async (t) => {
+    const { urls, seen } = await mock(t, () => GRANT);
+    for (const word of ["forever", " Unlimited\n"]) {
+        const client = new Client({ urls, patience: word });
+        await client.lock("a", { wait: word, renew: false });
+        assert.ok(parseInt(String(seen.at(-1)?.body["wait"])) > 86_000_000);
+        await assert.rejects(client.lock("a", { ttl: word }), RangeError);
+    }
+});
+
+test("the warnings of every answer become process warnings", async (t) => {
+    const warnings = ["a mistake"];
+    const { urls } = await mock(t, ({ method }) => [200, { ...(method === "POST" && GRANT[1]), warnings }]);
+    const emitWarning = t.mock.method(process, "emitWarning", () => {});
+    const client = new Client({ urls });
+    await client.limits("rpo=web", { renew: false });
+    await client.setLimit("per-repo/web", "rpo=web", 1);
+    assert.deepEqual(
+        emitWarning.mock.calls.map((call) => call.arguments),
+        [
+            ["a: a mistake", "TenureWarning"],
+            ["a mistake", "TenureWarning"],
+        ],
+    );
+});

@@ -232,6 +232,21 @@ class Threads(unittest.TestCase):
             self.client.remove_limit(f"{self.name}/web")
         self.assertRaises(tenure.NotAcquired, self.client.limits(pairs, wait=0).acquire)
 
+    def test_the_warnings_of_every_answer_are_logged(self) -> None:
+        self.client.set_limit(self.name, group=f"k{self.name}", max=1)
+        with self.assertLogs("tenure") as logs, self.client.limits("rpo=web"):
+            self.client.set_limit(f"{self.name}/web", group="rpo=web", max=1)
+        claim, override = logs.output
+        self.assertIn("no limit applies", claim)
+        self.assertIn("check its spelling", override)
+
+    def test_a_wait_and_the_patience_may_be_endless_but_not_a_ttl(self) -> None:
+        for word in ("forever", " Unlimited\n", float("inf")):
+            with tenure.Client(patience=word).lock(self.name, wait=word) as lock:
+                self.assertTrue(lock.held)
+            self.assertFalse(lock.wait_lost(word))
+            self.assertRaises(ValueError, self.client.lock, self.name, ttl=word)
+
     def test_without_a_server_the_error_says_how_to_get_one(self) -> None:
         with socket.socket() as closed:
             closed.bind(("127.0.0.1", 0))

@@ -2,8 +2,6 @@
 
 import asyncio
 import contextlib
-import logging
-import math
 import os
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
@@ -14,7 +12,7 @@ from ._errors import LockLost, TenureError, Unavailable
 from ._http import Pool, Request, Servers, new_key, segment
 from ._lease import Lease
 from ._schema import GrantBody, TicketBody
-from ._time import Duration, millis, now, seconds
+from ._time import Duration, millis, now, seconds, timeout_seconds
 
 _WAIT_MAX = 24 * 3600.0
 # How often a claim begins again after its wait, if its grants end before they arrive.
@@ -22,8 +20,6 @@ _MISSES_MAX = 2
 _TIMEOUTS = ("wait-timeout", "no-item")
 # How long a caller that is cancelled or has lost its lock waits for the servers to hear of it.
 FAREWELL = 1.0
-
-log = logging.getLogger("tenure")
 
 ForLock = TypeVar("ForLock")
 ForItem = TypeVar("ForItem")
@@ -74,8 +70,6 @@ class ClaimSpec:
                 [self.servers.pool().chore(self._withdraw(request))], timeout=FAREWELL
             )
             raise
-        for warning in grant.get("warnings", []):
-            log.warning("%s: %s", grant["lock"], warning)
         lease.start(self.renew)
         return lease
 
@@ -156,7 +150,7 @@ class Claims(ABC, Generic[ForLock, ForItem, ForLead]):
         with the cluster's certificate. They and `zone` default to the `TENURE_` variables.
         `holder` names this client for people. A request fails after `patience` without an answer.
         """
-        lasts = seconds("patience", patience)
+        lasts = timeout_seconds("patience", patience)
         if not lasts:
             raise ValueError("patience must be more than 0")
         self._servers = Servers(urls, api_key, ca, zone, lasts, self._pool)
@@ -241,8 +235,7 @@ class Claims(ABC, Generic[ForLock, ForItem, ForLead]):
         renew: bool,
     ) -> ClaimSpec:
         fields = {**fields, "ttl": millis(seconds("ttl", ttl)), "holder": self._holder}
-        longest = math.inf if wait is None else seconds("wait", wait)
-        return ClaimSpec(self._servers, path, fields, longest, renew)
+        return ClaimSpec(self._servers, path, fields, timeout_seconds("wait", wait), renew)
 
     @abstractmethod
     def _pool(self) -> Pool: ...

@@ -3,6 +3,7 @@
 import asyncio
 import errno
 import json
+import logging
 import os
 import uuid
 from collections.abc import Callable, Coroutine, Mapping, Sequence
@@ -29,6 +30,8 @@ _KEY_LASTS = 49.0
 # A proxy would refuse the same credentials or the same size again.
 _PROXY_REFUSALS = (401, 403, 413)
 _NO_SERVER = "no server listens (set `urls` or TENURE_URLS, or run `tenure serve --dev`)"
+
+log = logging.getLogger("tenure")
 
 
 def new_key() -> str:
@@ -191,6 +194,7 @@ class Servers:
                         self._best = server
                         if outcome.status >= 400:
                             raise refusal(outcome.body)
+                        _log_warnings(outcome.body)
                         return outcome
                     failures[server] = outcome
                     end = min(end, now() + patience)
@@ -264,6 +268,13 @@ class Servers:
             return _Undecided(str(error) or type(error).__name__, is_refused=is_refused)
         self._index = response.headers.get("Lock-Index") or self._index
         return _read(request, response, content, sent)
+
+
+def _log_warnings(body: Mapping[str, Any]) -> None:
+    """Passes on the server's warnings about a request."""
+    subject = f"{body['lock']}: " if "lock" in body else ""
+    for warning in body.get("warnings", []):
+        log.warning("%s%s", subject, warning)
 
 
 def _read(

@@ -2,7 +2,6 @@
 
 import asyncio
 import functools
-import math
 import threading
 from collections.abc import Callable, Coroutine, Iterator
 from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
@@ -15,7 +14,7 @@ from ._http import Pool
 from ._lease import LOOK_EVERY, Held, HeldItem, Lease
 from ._loop import Call, Loop
 from ._requests import AnyClient, Leader
-from ._time import Duration, now, seconds
+from ._time import Duration, now, timeout_seconds
 
 Arguments = ParamSpec("Arguments")
 Result = TypeVar("Result")
@@ -32,7 +31,7 @@ class Lock(Held):
 
     def wait_lost(self, timeout: Duration | None = None) -> bool:
         """Sleeps until the lock is lost (true), or is released or `timeout` passes (false)."""
-        until = math.inf if timeout is None else now() + seconds("timeout", timeout)
+        until = now() + timeout_seconds("timeout", timeout)
         while self.held and (left := until - now()) > 0:
             self._over.wait(min(left, self._lease.left(), LOOK_EVERY))
         return self._lease.loss() is not None

@@ -45,6 +45,14 @@ def seconds(name: str, duration: Duration) -> float:
     return value
 
 
+def timeout_seconds(name: str, duration: Duration | None) -> float:
+    """Reads the timeout `name`. `None`, `math.inf`, `"forever"` and `"unlimited"` never end."""
+    word = duration.strip().lower() if isinstance(duration, str) else duration
+    if duration is None or word in (math.inf, "forever", "unlimited"):
+        return math.inf
+    return seconds(name, duration)
+
+
 def millis(value: float) -> str:
     """Writes seconds as a duration for the server."""
     return f"{round(value * 1000)}ms"
