@@ -173,7 +173,7 @@ async fn set(name: &str, group: &Group, setting: &LimitSetting) -> Result<(), Ex
     let row = row.ok_or_else(|| Exit::refused(format!("another client has removed {name}")))?;
     if let Some((limit, _)) = name.split_once('/')
         && let Ok(Some(limit)) = named(&client, limit).await
-        && let Some(doubt) = doubt_as_override_of(&row.group, &limit.group)
+        && let Some(doubt) = row.group.doubt_as_override_of(&limit.group)
     {
         let undo = format!("to remove it, run `tenure limit rm {name}`");
         eprintln!("tenure: warning: {}; {undo}", text(doubt));
@@ -195,22 +195,6 @@ async fn set(name: &str, group: &Group, setting: &LimitSetting) -> Result<(), Ex
             "{uncounted} running jobs began before this limit and are not counted."
         )),
     }
-}
-
-/// Warns if an override gives a value to a name that its limit lacks, and none to a name that its
-/// limit has.
-fn doubt_as_override_of(group: &Group, limit: &Group) -> Option<String> {
-    let (own, of_limit) = (group.pairs(), limit.pairs());
-    let is_of_limit = |name: &String| of_limit.iter().any(|(it, _)| it == name);
-    let mut with_value = own.iter().filter(|(_, value)| value.is_some());
-    let (extra, _) = with_value.find(|(name, _)| !is_of_limit(name))?;
-    let mut without_value = own.iter().filter(|(_, value)| value.is_none());
-    without_value.any(|(name, _)| is_of_limit(name)).then(|| {
-        format!(
-            "{extra:?} is not in the limit's group {{{limit}}}, so the override applies only to \
-             claims that have all of {{{group}}}: check its spelling"
-        )
-    })
 }
 
 /// Warns if no limit applies to the pairs of a granted claim. A slow answer is not waited for.

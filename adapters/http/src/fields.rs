@@ -85,7 +85,7 @@ impl<'a> RawField<'a> {
 struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
 
 /// The text of a JSON string, number or boolean.
-pub(crate) fn scalar(raw: &RawValue) -> Option<Cow<'_, str>> {
+fn scalar(raw: &RawValue) -> Option<Cow<'_, str>> {
     match raw.get().as_bytes().first()? {
         b'"' => serde_json::from_str(raw.get()).ok().map(|Text(text)| text),
         b'{' | b'[' | b'n' => None,
@@ -110,18 +110,10 @@ impl<'a> Members<'a> {
 
     /// The value of the member `name`, if there is no other member.
     pub(crate) fn only(&self, name: &str) -> Option<&'a RawValue> {
-        self.named(name).filter(|_| self.0.len() == 1)
-    }
-
-    /// The values of two members, if there is no other member.
-    pub(crate) fn two(&self, first: &str, second: &str) -> Option<(&'a RawValue, &'a RawValue)> {
-        let both = self.named(first).zip(self.named(second));
-        both.filter(|_| self.0.len() == 2)
-    }
-
-    fn named(&self, wanted: &str) -> Option<&'a RawValue> {
-        let found = self.0.iter().find(|(name, _)| name == wanted);
-        found.map(|(_, value)| *value)
+        match &*self.0 {
+            [(only, value)] if only == name => Some(*value),
+            _ => None,
+        }
     }
 }
 

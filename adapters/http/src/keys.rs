@@ -1,15 +1,12 @@
 //! Keys in addresses, in JSON and in cursors.
 
-use crate::fields::{Members, scalar, string, unescape};
+use crate::fields::{Members, unescape};
 use crate::problem::Problem;
-use crate::willow;
 use bytes::Bytes;
 use serde_json::value::RawValue;
 use std::fmt::Write;
-use std::str::FromStr;
 use tenure_core::machine::key::{Key, KeyError, Value};
 use tenure_core::query::Group;
-use tenure_core::values;
 
 /// The key in the rest of a path, which is still escaped. A `:` in its last part begins a verb. One
 /// that belongs to the name is escaped as `%3A`.
@@ -48,17 +45,13 @@ pub(crate) fn of_pairs(field: &'static str, json: &RawValue) -> Result<Key, Prob
 
 /// Parses the group of a limit: a list of names, or typed pairs in which `null` accepts every value.
 pub(crate) fn of_group(field: &'static str, json: &RawValue) -> Result<Group, Problem> {
-    let or_any = |pair: &RawValue| match pair.get() == "null" || willow::is_any(pair) {
-        true => Ok(None),
-        false => of_pair(pair).map(Some),
-    };
     let pairs = if json.get().starts_with('[') {
         let names = serde_json::from_str::<Vec<String>>(json.get());
         let names =
             names.map_err(|_| Problem::bad_value(field, r#"expected names: ["repo", …]"#))?;
         names.into_iter().map(|name| (name, None)).collect()
     } else {
-        each_pair(field, json, or_any)?
+        each_pair(field, json, value_or_any)?
     };
     let pairs: Vec<_> = pairs
         .iter()
@@ -96,49 +89,15 @@ fn each_pair<T>(
 }
 
 fn of_pair(pair: &RawValue) -> Result<Value, String> {
-    // A number is text too, as in `id=5`.
-    if let Some(text) = scalar(pair) {
-        return Ok(Value::String(text.into_owned()));
-    }
-    let members = Members::of(pair);
-    if let Some((kind, value)) = willow::typed(&members) {
-        return typed(kind?, value);
-    }
-    let both = members.two("type", "value");
-    let both = both.and_then(|(kind, value)| Some((string(kind)?, value)));
-    let (kind, value) =
-        both.ok_or(r#"expected a string, or a value with a type: {"type": "u8", "value": 5}"#)?;
-    typed(&kind, value)
+    value_or_any(pair)?.ok_or_else(|| "it needs a value".to_owned())
 }
 
-fn typed(kind: &str, value: &RawValue) -> Result<Value, String> {
-    Ok(match &*values::keyword(kind) {
-        "u8" => Value::U8(number(kind, value)?),
-        "u16" => Value::U16(number(kind, value)?),
-        "u32" => Value::U32(number(kind, value)?),
-        "u64" => Value::U64(number(kind, value)?),
-        "i8" => Value::I8(number(kind, value)?),
-        "i16" => Value::I16(number(kind, value)?),
-        "i32" => Value::I32(number(kind, value)?),
-        "i64" => Value::I64(number(kind, value)?),
-        "f32" => Value::F32(number(kind, value)?),
-        "f64" => Value::F64(number(kind, value)?),
-        "string" => Value::String(string(value).ok_or("expected a string")?),
-        "bytes" => {
-            let hex = string(value).and_then(|hex| from_hex(&hex));
-            Value::Bytes(hex.ok_or("expected a string of hex digits")?)
-        }
-        _ => {
-            let types = "u8 u16 u32 u64 i8 i16 i32 i64 f32 f64 string bytes";
-            return Err(format!("its type must be one of {types}"));
-        }
+fn value_or_any(pair: &RawValue) -> Result<Option<Value>, String> {
+    Value::from_json(pair.get()).map_err(|error| match error {
+        // The offset would count from the value, not from the request.
+        KeyError::Text { expected, .. } => format!("expected {expected}"),
+        error => error.to_string(),
     })
-}
-
-/// Parses a JSON number, or a string of digits, since many JSON libraries have no 64-bit numbers.
-fn number<T: FromStr>(kind: &str, value: &RawValue) -> Result<T, String> {
-    let parsed = scalar(value).and_then(|digits| values::number(&digits));
-    parsed.ok_or_else(|| format!("expected a number that fits {kind}"))
 }
 
 /// Two hex digits for each byte.

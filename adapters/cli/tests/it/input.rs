@@ -320,6 +320,21 @@ fn the_configuration_shows_whether_permissions_are_enforced() {
 }
 
 #[test]
+fn typed_json_is_read_from_text_too() {
+    let service = Service::start();
+    for json in [
+        r#"{"shard":{"type":"u8","value":5}}"#,
+        r#"{"KeyValues":{"shard":{"Type":1,"Data":5}}}"#,
+    ] {
+        let lock = "{_limits=1u32, shard=5u8}";
+        let granted = service.values(&format!("acquire --limits {json}"));
+        assert_eq!(granted[0]["lock"], lock);
+        let granted = service.post("/v1/locks", &json!({ "limits": json }));
+        assert_eq!(granted["lock"], lock);
+    }
+}
+
+#[test]
 fn a_rule_check_of_willow_is_a_claim_for_limits() {
     let service = Service::start();
     service.line("limit add first --group key1,key2 --max 1");

@@ -15,7 +15,7 @@ use tenure_core::machine::command::{Acquire, Client};
 use tenure_core::machine::key::{Key, check_name};
 use tenure_core::node::input::{Ask, Query};
 use tenure_core::node::output::{Failure, Reply};
-use tenure_core::query::{Group, LimitQuery, LimitView, Paging, RowPage};
+use tenure_core::query::{LimitQuery, LimitView, Paging, RowPage};
 
 /// The overrides that are shown with their limit.
 const OVERRIDES_SHOWN_MAX: usize = 100;
@@ -152,23 +152,7 @@ async fn override_warning(context: &Context, row: &LimitView) -> Option<String> 
     };
     // This server has just read the override, so it has the limit too.
     let (page, _) = read(context, query, true).await.ok()?;
-    doubt_as_override_of(&row.group, &page.rows.first()?.group)
-}
-
-/// Warns if an override gives a value to a name that its limit lacks, and none to a name that its
-/// limit has.
-fn doubt_as_override_of(group: &Group, limit: &Group) -> Option<String> {
-    let (own, of_limit) = (group.pairs(), limit.pairs());
-    let is_of_limit = |name: &String| of_limit.iter().any(|(it, _)| it == name);
-    let mut with_value = own.iter().filter(|(_, value)| value.is_some());
-    let (extra, _) = with_value.find(|(name, _)| !is_of_limit(name))?;
-    let mut without_value = own.iter().filter(|(_, value)| value.is_none());
-    without_value.any(|(name, _)| is_of_limit(name)).then(|| {
-        format!(
-            "{extra:?} is not in the limit's group {{{limit}}}, so the override applies only to \
-             claims that have all of {{{group}}}: check its spelling"
-        )
-    })
+    row.group.doubt_as_override_of(&page.rows.first()?.group)
 }
 
 /// Removes an override, or a limit with its overrides.

@@ -5,7 +5,7 @@ use super::field::FieldSpec;
 use crate::fields::RawField;
 use crate::problem::Problem;
 use tenure_core::limits::{TTL_MS_MAX, TTL_MS_MIN, WAIT_MS_MAX};
-use tenure_core::values::{Span, is_unbounded, keyword, number};
+use tenure_core::values::{Span, is_longest_wait, is_unbounded, keyword, number};
 
 /// How long a lock lasts.
 #[derive(Clone, Copy)]
@@ -64,7 +64,7 @@ pub(super) fn lives(text: &str) -> Result<Lives, String> {
 
 /// The timeout of a wait. `forever` and `unlimited` are the longest one.
 pub(super) fn wait(text: &str) -> Result<Span, String> {
-    match matches!(&*keyword(text), "forever" | "unlimited") {
+    match is_longest_wait(text) {
         true => Ok(Span::of_ms(WAIT_MS_MAX)),
         false => at_most::<WAIT_MS_MAX>(text),
     }
