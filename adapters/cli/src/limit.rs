@@ -171,6 +171,13 @@ async fn set(name: &str, group: &Group, setting: &LimitSetting) -> Result<(), Ex
     };
     let row = named(&client, name).await?;
     let row = row.ok_or_else(|| Exit::refused(format!("another client has removed {name}")))?;
+    if let Some((limit, _)) = name.split_once('/')
+        && let Ok(Some(limit)) = named(&client, limit).await
+        && let Some(doubt) = row.group.doubt_as_override_of(&limit.group)
+    {
+        let undo = format!("to remove it, run `tenure limit rm {name}`");
+        eprintln!("tenure: warning: {}; {undo}", text(doubt));
+    }
     if setting.view.output == Output::Json {
         let mut json = row.json();
         json["created"] = is_new.into();
