@@ -3,7 +3,7 @@
 use crate::args::{Output, ViewArgs, prefix, selector};
 use crate::exit::Exit;
 use crate::lock_commands::{SILENCE, service};
-use crate::print::{age, joined, lines, list, word};
+use crate::print::{age, joined, lines, list, lock_word, word};
 use crate::table::TablePrinter;
 use crate::web::{self, escaped};
 use clap::Args;
@@ -135,5 +135,5 @@ async fn print_all<const N: usize>(
 fn locks(one: &Value) -> String {
     let locks = list(&one["locks"]);
     let more = (locks.len() >= SESSION_SHOWN_MAX).then(|| CUT.to_owned());
-    joined(locks.iter().map(word).chain(more), " ")
+    joined(locks.iter().map(lock_word).chain(more), " ")
 }

@@ -301,6 +301,12 @@ pub(crate) fn lock_name(key: &Key) -> String {
     }
 }
 
+/// The name of a lock in an answer over HTTP, as [`lock_name`] shows it.
+pub(crate) fn lock_word(value: &Value) -> String {
+    let key = Key::from_text(value.as_str().unwrap_or_default());
+    key.map_or_else(|_| word(value), |key| lock_name(&key))
+}
+
 /// A duration in milliseconds, or `-` if there is none.
 pub(crate) fn age(millis: Option<u64>) -> String {
     millis.map_or_else(|| "-".to_owned(), time)

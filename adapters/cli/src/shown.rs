@@ -50,7 +50,7 @@ fn has_idle_workers(view: &LockView) -> bool {
 
 /// The other locks of the same claim, which end with this one.
 pub(crate) fn others(others: &[Key]) -> Option<String> {
-    let names = joined(others, ", ");
+    let names = joined(others.iter().map(lock_name), ", ");
     (!others.is_empty())
         .then(|| format!("  with      {names}: one claim, whose locks end together"))
 }

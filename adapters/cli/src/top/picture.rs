@@ -3,7 +3,7 @@
 use crate::cluster::{ClusterState, ReportedStatus};
 use crate::exit::Exit;
 use crate::pages::ListRow;
-use crate::print::{age, joined, list, text, word};
+use crate::print::{age, joined, list, lock_word, text, word};
 use crate::table::{TablePrinter, Tone, cut, paint};
 use serde_json::Value;
 use std::cmp::Reverse;
@@ -62,7 +62,7 @@ impl LockRow {
         };
         let left_ms = holder["remaining_ms"].as_u64();
         Self {
-            name: word(&lock["lock"]),
+            name: lock_word(&lock["lock"]),
             waiting: lock["waiting"].as_u64().unwrap_or_default(),
             longest_ms: waiters.filter_map(|one| one["waiting_ms"].as_u64()).max(),
             held_ms: holder["held_ms"].as_u64(),
