@@ -83,13 +83,13 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "The certificate in tls.crt of {{ $labels.instance }} ends soon, or has ended"
+          summary: "The certificate in tls.crt of {{ $labels.instance }} expires soon, or has expired"
           description: "Write a new one, and its key, into the same folder: the server looks for it every 10 s."
       - alert: TenureApiKeyEnds
         expr: min by (job) (tenure_api_key_end_seconds > 0) - time() < 30 * 86400
         labels: {severity: ticket}
         annotations:
-          summary: "An API key of {{ $labels.job }} ends soon"
+          summary: "An API key of {{ $labels.job }} expires soon"
           description: "`tenure doctor` names the user, and the command that makes a new key."
       - alert: TenureWrongProofs
         expr: sum by (job) (increase(tenure_wrong_proofs_total[10m])) > 20

@@ -55,7 +55,7 @@ pub(crate) fn for_unknown_zone() -> String {
     let flag = given().iter().find(|(name, _)| *name == "--zone");
     let zone = flag.map(|(_, zone)| zone.clone());
     let zone = zone.or_else(|| std::env::var("TENURE_ZONE").ok());
-    let zone = shell::word(zone.unwrap_or_default());
+    let zone = crate::print::text(&*shell::word(zone.unwrap_or_default()));
     format!(
         "`tenure zone ls` lists the zones, and `tenure zone {zone} locks=none` creates this one"
     )

@@ -325,6 +325,7 @@ fn in_doubt(http: &str, why: impl fmt::Display) -> Exit {
 
 fn refused(status: u16, problem: &Value) -> Exit {
     let [field, detail, code] = ["field", "detail", "code"].map(|name| text(&problem[name]));
+    let field = &print::text(field);
     let mut message = match detail.contains(field) {
         true => format!("{detail} ({code})"), // also without a field
         false => format!("{field}: {detail} ({code})"),

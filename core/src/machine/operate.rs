@@ -56,11 +56,9 @@ impl Machine {
                 last,
                 returns,
             } => {
-                let last = CommandId {
-                    seq: *last,
-                    ..command.command_id
-                };
-                self.caller_left((zone, *ticket), last, *returns, events)
+                let mut id = command.command_id;
+                id.seq = *last;
+                self.caller_left((zone, *ticket), id, *returns, events)
             }
             Operation::Unheard(unheard) => self.unheard(zone, *unheard, command.command_id),
             Operation::OpenSession {
@@ -93,12 +91,10 @@ impl Machine {
                 self.retry_item((origin, zone), (queue, *item), events)
             }
             Operation::DropItem { queue, item } => self.drop_item(zone, (queue, *item), events),
-            Operation::DropFailedItem { queue, item } => self
-                .failed_item(zone, queue, *item)
-                .and_then(|_| self.drop_item(zone, (queue, *item), events)),
-            Operation::Renew { .. } | Operation::KeepAlive { .. } => {
-                panic!("renewals go before the clock")
+            Operation::DropFailedItem { queue, item } => {
+                self.drop_failed_item(zone, (queue, *item), events)
             }
+            Operation::Renew { .. } | Operation::KeepAlive { .. } => panic!("renewals go first"),
             Operation::Configure(_) => panic!("a change of the configuration asks for no lock"),
         };
         answer.map_or_else(refused, |answer| (answer, None))

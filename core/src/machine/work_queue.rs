@@ -325,6 +325,17 @@ impl Machine {
         Ok(Answer::ItemRetried { item })
     }
 
+    /// Removes an item if it has used up its attempts.
+    pub(super) fn drop_failed_item(
+        &mut self,
+        zone: ZoneId,
+        (queue, item): (&Key, ItemId),
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        self.failed_item(zone, queue, item)?;
+        self.drop_item(zone, (queue, item), events)
+    }
+
     /// Removes an item that no worker has.
     pub(super) fn drop_item(
         &mut self,

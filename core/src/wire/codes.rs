@@ -115,9 +115,9 @@ codes! {
     INVITATION_USED = 117 "invitation-used" lasting NotApplied,
     /// The invitation has expired.
     INVITATION_OVER = 118 "invitation-over" lasting NotApplied,
-    /// The lock is in use by permits, of another capacity or not for modes.
+    /// The lock is a semaphore, and the claim has another capacity or asks for a mode.
     HAS_CAPACITY = 119 "has-capacity" lasting NotApplied,
-    /// The lock is in use in modes, or not at all.
+    /// The lock is not in use as a semaphore.
     NO_PERMITS = 120 "no-permits" lasting NotApplied,
     /// The session holds the lock by a re-entrant grant that does not cover the claim.
     NOT_COVERED = 121 "not-covered" lasting NotApplied,

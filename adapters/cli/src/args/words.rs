@@ -14,7 +14,7 @@ use tenure_core::limits::{
 };
 use tenure_core::machine::key::Doubt;
 use tenure_core::token::{PrivateKey, TokenText};
-use tenure_core::values::{self, Address, Span, bare, is_unbounded, keyword};
+use tenure_core::values::{self, Address, Span, bare, is_longest_wait, is_unbounded};
 use tenure_server::settings::path_in;
 
 const HOUR_MS: u64 = 3_600_000;
@@ -47,9 +47,9 @@ pub(crate) fn ttl(text: &str) -> Result<Ttl, String> {
     }
 }
 
-/// Parses the timeout of a wait. `forever` is the longest one.
+/// Parses the timeout of a wait. `forever` and `unlimited` are the longest one.
 pub(crate) fn wait(text: &str) -> Result<Duration, String> {
-    if keyword(text) == "forever" {
+    if is_longest_wait(text) {
         return Ok(Duration::from_millis(WAIT_MS_MAX));
     }
     match duration(text)? {
@@ -203,6 +203,7 @@ mod tests {
         assert_eq!(ttl("none"), Ok(Ttl::None));
         assert!(ttl("499ms").is_err() && ttl("25h").is_err());
         assert_eq!(wait("24h"), seconds(86_400));
+        assert_eq!(wait("Unlimited"), seconds(86_400));
         assert_eq!(wait("100h"), Err("the maximum is 24h".to_owned()));
     }
 

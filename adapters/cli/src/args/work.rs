@@ -6,7 +6,7 @@ use super::{RunArgs, Ttl};
 use clap::Args;
 use std::time::Duration;
 use tenure_client::{ChannelOrder, Selector, Tags};
-use tenure_core::values::keyword;
+use tenure_core::values::{is_longest_wait, keyword};
 
 /// The arguments of `work`.
 #[derive(Debug, Args)]
@@ -54,7 +54,7 @@ fn order(text: &str) -> Result<ChannelOrder, String> {
 }
 
 fn idle_timeout(text: &str) -> Result<Duration, String> {
-    match keyword(text) == "forever" {
+    match is_longest_wait(text) {
         true => Ok(Duration::MAX),
         false => wait(text),
     }

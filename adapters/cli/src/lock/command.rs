@@ -127,5 +127,6 @@ pub(super) fn exec_when_started(parent: &OsStr, command: &[OsString]) -> Result<
     } else {
         ""
     };
+    let program = crate::print::text(&*program);
     Err(Exit::new(code, format!("{program}: {error}{hint}")))
 }

@@ -264,9 +264,8 @@ fn allowed(operation: &str) -> [bool; 4] {
         "putLimit" | "removeLimit" | "putOverride" | "removeOverride" => {
             [false, false, false, true]
         }
-        "revokeLock" | "forceUnlock" | "killSession" | "retryItem" | "dropItem" => {
-            [false, false, true, true]
-        }
+        "revokeLock" | "forceUnlock" | "killSession" | "retryItem" | "dropItem" | "retryItems"
+        | "dropItems" => [false, false, true, true],
         "showConfig" | "listChanges" | "listMembers" | "listServers" | "showServer"
         | "showMetrics" | "listUsers" | "saveSnapshot" => [false, false, false, true],
         "transferLeader" | "changePolicy" | "putZone" | "moveMember" | "removeMember"

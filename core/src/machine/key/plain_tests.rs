@@ -4,7 +4,6 @@ use super::{Doubt, Key, is_exact};
 use crate::machine::identifier;
 use crate::machine::limit::Group;
 use crate::machine::selector::Selector;
-use crate::query::Order;
 use alloc::format;
 use alloc::string::ToString;
 use bytes::Bytes;
@@ -146,17 +145,6 @@ fn many_selectors_are_joined_without_deep_nesting() {
         all.to_string(),
         alloc::vec![format!("({one})"); 20].join(" and ")
     );
-}
-
-#[test]
-fn the_keywords_of_an_order_may_be_in_any_case() {
-    for (typed, exact) in [
-        ("Waiting()", "waiting()"),
-        ("RANDOM(7)", "random(7)"),
-        ("\"A(\"", "\"A(\""),
-    ] {
-        assert_eq!(Order::parse(typed).unwrap().to_string(), exact);
-    }
 }
 
 #[test]

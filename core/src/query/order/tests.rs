@@ -85,3 +85,14 @@ fn an_invalid_order_is_reported_with_its_position() {
         );
     }
 }
+
+#[test]
+fn the_keywords_of_an_order_may_be_in_any_case() {
+    for (typed, exact) in [
+        ("Waiting()", "waiting()"),
+        ("RANDOM(7)", "random(7)"),
+        ("\"A(\"", "\"A(\""),
+    ] {
+        assert_eq!(Order::parse(typed).unwrap().to_string(), exact);
+    }
+}

@@ -3,7 +3,6 @@
 use super::*;
 use crate::machine::history::What;
 use crate::machine::work_queue::ItemFailure;
-use crate::node::input::Ask;
 
 fn failure_of(world: &World, id: ItemId) -> Option<ItemFailure> {
     let machine = &world.machine;
@@ -71,8 +70,6 @@ fn an_item_that_was_retried_is_not_dropped_as_failed() {
         ..How::default()
     };
     let item = world.push("a", "data", once);
-    let remove = Ask::drop_item_in(Some(ItemState::Failed))(queue(), item);
-    assert!(matches!(remove, Ask::DropFailedItem { .. }));
     let remove = || Operation::DropFailedItem {
         queue: queue(),
         item,

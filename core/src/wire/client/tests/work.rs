@@ -47,7 +47,7 @@ fn samples() -> Vec<(&'static str, Ask, Reply)> {
         ("fail", Ask::FailAttempt { proof: proof.clone() }, said(Answer::AttemptFailed { item, retry_ms: Some(0) })),
         ("fail_last", Ask::FailAttempt { proof: proof.clone() }, said(Answer::AttemptFailed { item, retry_ms: None })),
         ("retry_item", Ask::RetryItem { queue: queue.clone(), item }, said(Answer::ItemRetried { item })),
-        ("drop_failed_item", Ask::DropFailedItem { queue: queue.clone(), item }, said(Answer::ItemDropped { item })),
+        ("drop_failed_item", Ask::drop_item_in(Some(ItemState::Failed))(queue.clone(), item), said(Answer::ItemDropped { item })),
         ("drop_item", Ask::DropItem { queue: queue.clone(), item }, said(Answer::ItemDropped { item })),
         ("limits", Ask::Read(Query::Limits(LimitQuery { name: Some(name), pairs: Some(pairs), paging: paging.clone() })), Reply::Limits { page: Ok(page(vec![limit, unbounded])), slot, stamp }),
         ("all_limits", Ask::Read(Query::Limits(LimitQuery::default())), Reply::Limits { page: Ok(page(vec![])), slot, stamp }),
