@@ -4,11 +4,13 @@
 //! A refusal states its cause. `Key::from_text` reads the names of locks.
 
 mod address;
+mod invisible;
 mod invitation;
 mod path;
 mod span;
 
 pub use address::{Address, AddressError};
+pub use invisible::{has_invisible, with_invisibility};
 pub use invitation::Invitation;
 pub use path::{PathError, check_path};
 pub use span::{Span, SpanError};
@@ -70,6 +72,12 @@ pub fn keyword(text: &str) -> Cow<'_, str> {
 /// Whether a text is one of the words for a duration or a maximum without a bound.
 pub fn is_unbounded(text: &str) -> bool {
     matches!(&*keyword(text), "none" | "forever" | "unlimited" | "never")
+}
+
+/// Whether a text is one of the words for the longest wait. `none` and `never` could also mean no
+/// wait at all.
+pub fn is_longest_wait(text: &str) -> bool {
+    matches!(&*keyword(text), "forever" | "unlimited")
 }
 
 /// Quotes a text as one word of a shell.

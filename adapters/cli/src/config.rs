@@ -103,7 +103,8 @@ pub(crate) fn print_change(changed: &Value) -> Result<(), Exit> {
 
 /// The number and the hash of a change.
 pub(crate) fn change_text(changed: &Value) -> String {
-    format!("Change {} {}", changed["change"], text(&changed["hash"]))
+    let (change, hash) = (&changed["change"], text(&changed["hash"]));
+    format!("Change {change} is saved (hash {hash})")
 }
 
 pub(crate) fn text(value: &Value) -> &str {
@@ -116,7 +117,9 @@ fn show(config: &Value) -> Result<(), Exit> {
     let cluster = format!("cluster {cluster}   change {change} {hash}   epoch {epoch}");
     let members_min = format!("members_min {}", config["members_min"]);
     let location = format!("leader_location {}", word(&config["leader_location"]));
-    print::lines([&cluster, &members_min, location.trim_end(), ""])?;
+    let rights = format!("rights {}", word(&config["rights"]));
+    let (location, rights) = (location.trim_end(), rights.trim_end());
+    print::lines([&cluster, &members_min, location, rights, ""])?;
     TablePrinter::new(MEMBER).page(list(&config["members"]).iter().map(member_row))?;
     print::line("")?;
     show_zones(config)

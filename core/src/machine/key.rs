@@ -17,7 +17,9 @@
 //! golden bytes.
 
 use crate::ids::ZoneId;
-use crate::limits::{KEY_BYTES_MAX, KEY_PAIRS_MAX, NAME_BYTES_MAX, VALUE_BYTES_MAX};
+use crate::limits::{
+    KEY_BYTES_MAX, KEY_PAIRS_MAX, NAME_BYTES_MAX, TAGS_BYTES_MAX, VALUE_BYTES_MAX,
+};
 use crate::pairs::STRING;
 use alloc::borrow::Cow;
 use alloc::string::String;
@@ -29,7 +31,6 @@ use sha2::{Digest, Sha256};
 pub use crate::pairs::QUEUE_NAME;
 pub(crate) use canonical::{PATH_START, tag_of};
 pub use doubt::Doubt;
-pub(crate) use json::is_decimal;
 pub use pattern::{locks_doubt, locks_named, locks_text};
 pub(crate) use reserved::{
     COUNT_NAME, ITEM_NAME, SELECTOR_NAME, TAKE_NAME, TOLERATES_NAME, is_counter, is_reserved,
@@ -114,6 +115,9 @@ pub enum KeyError {
         /// Its length in canonical bytes.
         len: usize,
     },
+    /// A set of labels or taints is too long.
+    #[error("a set of labels or taints can have at most {TAGS_BYTES_MAX} bytes")]
+    TagsTooLong,
     /// There are too many pairs.
     #[error("the set has {count} pairs; the maximum is {KEY_PAIRS_MAX}")]
     TooManyPairs {

@@ -256,7 +256,9 @@ impl Machine {
             Answer::Completed { item }
         };
         self.tell_no_more(grant);
-        self.note_grant(grant, What::Released, None);
+        let failure = failure.filter(|_| self.level >= Level::SENDER_TIME);
+        let cause = failure.map(FailureReport::cause);
+        self.note_grant(grant, What::Released, cause.as_ref());
         self.end(grant, events);
         self.budget.allow_one();
         self.wake(false, events);
@@ -295,6 +297,18 @@ impl Machine {
         Ok(at)
     }
 
+    /// An item that has used up its attempts.
+    pub(super) fn failed_item(
+        &self,
+        zone: ZoneId,
+        queue: &Key,
+        id: ItemId,
+    ) -> Result<Ref<Item>, Refusal> {
+        let at = self.idle_item(zone, queue, id)?;
+        let has_failed = self.items.at(at).state == ItemState::Failed;
+        has_failed.then_some(at).ok_or(Refusal::NoSuchItem)
+    }
+
     /// Lets an item wait for a worker at once, with all of its attempts.
     pub(super) fn retry_item(
         &mut self,
@@ -309,6 +323,17 @@ impl Machine {
         });
         self.serve_workers_of(zone, &self.items.at(at).channel.clone(), events);
         Ok(Answer::ItemRetried { item })
+    }
+
+    /// Removes an item if it has used up its attempts.
+    pub(super) fn drop_failed_item(
+        &mut self,
+        zone: ZoneId,
+        (queue, item): (&Key, ItemId),
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        self.failed_item(zone, queue, item)?;
+        self.drop_item(zone, (queue, item), events)
     }
 
     /// Removes an item that no worker has.

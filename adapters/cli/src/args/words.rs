@@ -14,7 +14,7 @@ use tenure_core::limits::{
 };
 use tenure_core::machine::key::Doubt;
 use tenure_core::token::{PrivateKey, TokenText};
-use tenure_core::values::{self, Address, Span, bare, is_unbounded, keyword};
+use tenure_core::values::{self, Address, Span, bare, is_longest_wait, is_unbounded};
 use tenure_server::settings::path_in;
 
 const HOUR_MS: u64 = 3_600_000;
@@ -25,7 +25,10 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     let span = Span::parse(text).map_err(|error| error.to_string())?;
     let ms = span.ms();
     if span.may_be_seconds() {
-        return Err(format!("the unit is missing: write {ms}s, or {ms}ms"));
+        let number = bare(text);
+        return Err(format!(
+            "the unit is missing: write {number}s, or {number}ms"
+        ));
     }
     if !span.has_unit() {
         eprintln!("tenure: {ms} has no unit: it means {ms}ms");
@@ -44,9 +47,9 @@ pub(crate) fn ttl(text: &str) -> Result<Ttl, String> {
     }
 }
 
-/// Parses the timeout of a wait. `forever` is the longest one.
+/// Parses the timeout of a wait. `forever` and `unlimited` are the longest one.
 pub(crate) fn wait(text: &str) -> Result<Duration, String> {
-    if keyword(text) == "forever" {
+    if is_longest_wait(text) {
         return Ok(Duration::from_millis(WAIT_MS_MAX));
     }
     match duration(text)? {
@@ -82,7 +85,7 @@ pub(crate) fn http(text: &str) -> Result<Address, String> {
     address.map_err(|error| format!("{error}; write HOST:PORT, the port for HTTP: 127.0.0.1:7600"))
 }
 
-/// Parses the name of a zone. An empty environment variable means the default.
+/// Parses the name of a zone. An empty one means the default.
 pub(crate) fn zone(text: &str) -> Result<String, String> {
     let name = bare(text);
     Ok(if name.is_empty() { "default" } else { name }.to_owned())
@@ -200,6 +203,7 @@ mod tests {
         assert_eq!(ttl("none"), Ok(Ttl::None));
         assert!(ttl("499ms").is_err() && ttl("25h").is_err());
         assert_eq!(wait("24h"), seconds(86_400));
+        assert_eq!(wait("Unlimited"), seconds(86_400));
         assert_eq!(wait("100h"), Err("the maximum is 24h".to_owned()));
     }
 

@@ -8,7 +8,7 @@
 //! either is closed, it kills the command and all descendants.
 
 use super::channel::{Channel, receive_descriptor};
-use super::children::{ChildEvent, Children, adopt_orphans};
+use super::children::{ChildEvent, Children, adopt_orphans, set_process_name};
 use super::command::CommandProcess;
 use super::job_control::Job;
 use super::messages::{
@@ -39,6 +39,7 @@ const LEFTOVER_GRACE: Duration = Duration::from_secs(1);
 
 /// Runs as the supervisor of `command`.
 pub(super) fn run(command: &[OsString]) -> Result<(), Exit> {
+    set_process_name("lock-supervisor");
     Ok(block_on(async {
         if let Some(supervisor) = Supervisor::new(command).await? {
             supervisor.run().await;
@@ -129,7 +130,13 @@ impl Supervisor {
 
     async fn run(mut self) {
         let (outcome, result) = match self.wait_for_lock().await {
-            Ok(start) => self.run_command(&start).await,
+            Ok(start) => {
+                let ended = self.run_command(&start).await;
+                if let Some(directory) = start.temporary_directory.filter(|_| self.is_abandoned) {
+                    drop(std::fs::remove_dir_all(directory));
+                }
+                ended
+            }
             Err(Outcome::Postponed) => (Outcome::Postponed, CommandResult::Postponed),
             Err(outcome) => (outcome, CommandResult::Cancelled),
         };

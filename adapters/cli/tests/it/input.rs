@@ -151,6 +151,54 @@ fn every_spelling_works_wherever_pairs_do() {
 }
 
 #[test]
+fn what_a_table_shows_can_be_pasted() {
+    let service = Service::start();
+    let cell = |table: &str, column| {
+        let row = table.lines().nth(1).expect("there is a row");
+        row.split_whitespace()
+            .nth(column)
+            .expect("there is a cell")
+            .to_owned()
+    };
+    for name in ["\"job\u{200b}1\"", "{a=\"x\u{202e}\"}"] {
+        let token = service.good(&["acquire", name, "--ttl", "1h"]);
+        let shown = cell(&service.line("ls"), 0);
+        assert!(shown.is_ascii(), "{shown}");
+        service.good(&["release", &shown, "--token", token.trim()]);
+    }
+    service.good(&["user", "add", "ci", "--allow", "lock x\u{200b}/*"]);
+    let shown = cell(&service.line("user ls"), 2);
+    service.good(&["user", "disallow", "ci", &format!("lock {shown}")]);
+    service.line("user allow ci Admin");
+}
+
+#[test]
+fn a_value_never_goes_to_another_lock_unnoticed() {
+    let service = Service::start();
+    let notices = service.notices("acquire web --and shared:config --value x");
+    assert!(
+        notices.contains("--value was written on config"),
+        "{notices}"
+    );
+    let notices = service.notices("acquire app --and shared:db --value x");
+    assert!(!notices.contains("warning"), "{notices}");
+    let claim = json!({"all": [{"lock": "b"}, {"lock": "a"}], "value": "x"});
+    let detail = service.post("/v1/locks", &claim)["detail"].to_string();
+    assert!(detail.contains("is for one lock"), "{detail}");
+}
+
+#[test]
+fn a_wait_with_limits_is_in_the_history_of_its_lock() {
+    let service = Service::start();
+    service.line("acquire deploy --ttl 1h");
+    let claim = words("acquire deploy --limits repo=web --wait 50ms");
+    assert_eq!(service.run(&claim).status.code(), Some(124));
+    let events = service.values("history deploy");
+    let events: Vec<&Value> = events.iter().map(|it| &it["event"]).collect();
+    assert_eq!(events, ["granted", "waits", "left"]);
+}
+
+#[test]
 fn repeated_flags_add_up() {
     let service = Service::start();
     let granted = service
@@ -250,6 +298,40 @@ fn a_slip_that_switches_a_protection_off_is_named() {
     assert!(has_warning(&user, "not for pairs"), "{user}");
     let allowed = service.post("/v1/users/ann:allow", &json!({"right": "lock home/"}));
     assert!(has_warning(&allowed, "ends with a slash"), "{allowed}");
+}
+
+#[test]
+fn an_override_that_may_have_a_mistyped_name_earns_a_warning() {
+    let service = Service::start();
+    service.line("limit add per-repo --group repo --max 3");
+    let told = service.notices("limit override per-repo rpeo=web --max 0");
+    let doubt = r#""rpeo" is not in the limit's group {repo}"#;
+    assert!(told.contains(doubt), "{told}");
+    let meant = "limit override per-repo repo=api,branch=main --max 0";
+    assert_eq!(service.notices(meant), "");
+}
+
+#[test]
+fn the_configuration_shows_whether_permissions_are_enforced() {
+    let service = Service::start();
+    assert!(service.line("config show").contains("\nrights on\n"));
+    service.line("config set rights=off");
+    assert!(service.line("config show").contains("\nrights off\n"));
+}
+
+#[test]
+fn typed_json_is_read_from_text_too() {
+    let service = Service::start();
+    for json in [
+        r#"{"shard":{"type":"u8","value":5}}"#,
+        r#"{"KeyValues":{"shard":{"Type":1,"Data":5}}}"#,
+    ] {
+        let lock = "{_limits=1u32, shard=5u8}";
+        let granted = service.values(&format!("acquire --limits {json}"));
+        assert_eq!(granted[0]["lock"], lock);
+        let granted = service.post("/v1/locks", &json!({ "limits": json }));
+        assert_eq!(granted["lock"], lock);
+    }
 }
 
 #[test]

@@ -21,6 +21,7 @@ fn plain_pairs_mean_their_exact_form() {
         ("a='x, y',b=''", r#"{a="x, y", b=""}"#),
         ("a=3f45,b=0xzz,c=5u8", r#"{a="3f45", b="0xzz", c=5u8}"#),
         (r#"{"a":"5u8","b":-1.5e3}"#, r#"{a="5u8", b="-1.5e3"}"#),
+        (r#"a="x\u200b""#, "{a=\"x\u{200b}\"}"),
         (r#"{"a\n" : "\ud83d\ude00\/"}"#, r#"{"a\u{a}"="😀/"}"#),
     ] {
         assert_eq!(Key::from_pair_list(plain).unwrap().to_string(), exact);
@@ -28,6 +29,7 @@ fn plain_pairs_mean_their_exact_form() {
     }
     for plain in [
         "repo user,kind=ci",
+        "repo=any,user=ANY,kind=ci",
         r#"{"repo": null, "user": null, "kind": "ci"}"#,
     ] {
         assert_eq!(
@@ -35,6 +37,29 @@ fn plain_pairs_mean_their_exact_form() {
             r#"kind="ci", repo, user"#
         );
     }
+}
+
+#[test]
+fn json_may_give_a_value_its_type() {
+    for (json, exact) in [
+        (r#"{"a": {"type": "u8", "value": 5}}"#, "{a=5u8}"),
+        (r#"{"a": {"value": "-5", "type": "I64",}}"#, "{a=-5i64}"),
+        (r#"{"a": {"type": "bytes", "value": "00ff"}}"#, "{a=0x00ff}"),
+        (r#"{"a": {"Type": 12, "Data": 1.5}}"#, "{a=1.5f64}"),
+        (
+            r#"{ "KeyValues": {"a": {"DataType": 12, "Value": "}"}}, }"#,
+            r#"{a="}"}"#,
+        ),
+        (
+            r#"{"KeyValues": {"type": "u8", "value": 5}}"#,
+            "{KeyValues=5u8}",
+        ),
+    ] {
+        assert_eq!(Key::from_pair_list(json).unwrap().to_string(), exact);
+        assert!(!is_exact(json), "{json}");
+    }
+    let group = Group::from_text(r#"{"a": {"Type": 1024}, "b": {"Type": 1024, "Data": null}}"#);
+    assert_eq!(group.unwrap().to_string(), "a, b");
 }
 
 #[test]
@@ -51,12 +76,22 @@ fn a_likely_mistake_never_becomes_text() {
         "a=$REPO",
         "a=“web”",
         "a=b\u{200b}",
+        "a=b\u{202c}",
+        "a=b\u{fe0f}",
+        "a=any",
+        "{a=Any}",
+        r#"a="C:\temp""#,
         "a='b",
         "a=\"b",
         "a=b,,",
         r#"{"a":null}"#,
         r#"{"a":b}"#,
-        r#"{"a":{"type":"u8","value":5}}"#,
+        r#"{"a":{"type":"u8","value":300}}"#,
+        r#"{"a":{"type":"u8","value":5,"value":6}}"#,
+        r#"{"a":{"type":"string","value":5}}"#,
+        r#"{"a":{"Type":1024}}"#,
+        r#"{"KeyValues":{"type":"u8","value":300}}"#,
+        r#"{"KeyValues":{"a":{"Type":1,"Data":5}},"b":"c"}"#,
         r#"{"a":"\ud83d"}"#,
     ] {
         assert!(Key::from_pair_list(wrong).is_err(), "{wrong}");
@@ -64,6 +99,8 @@ fn a_likely_mistake_never_becomes_text() {
     assert!(Group::from_text("title=my job").is_err());
     for wrong in [
         "size>=5",
+        "size>9GB",
+        "v<v1.9",
         "a=ANY",
         "a!=any,b=c",
         "a=b c=d",
@@ -87,6 +124,9 @@ fn a_plain_selector_is_rewritten_for_the_log() {
             "a:u8..u64, _pairs<3, b>=5u8",
             "a:u8..u64 and _pairs<3 and b>=5u8",
         ),
+        ("größe=1,a:U8", r#""größe"="1" and a:u8"#),
+        ("\n{_path=a}", r#"_path="a""#),
+        (r#""a\u200b">"9\u200b""#, "\"a\u{200b}\">\"9\u{200b}\""),
         (r#"{"a:b": "any", "c": 1}"#, r#""a:b"="any" and c="1""#),
     ] {
         assert_eq!(Selector::parse(plain).unwrap().to_string(), exact);
@@ -97,10 +137,27 @@ fn a_plain_selector_is_rewritten_for_the_log() {
 }
 
 #[test]
+fn many_selectors_are_joined_without_deep_nesting() {
+    let one = Selector::parse("a=b or c=d").unwrap();
+    let and = |all: Selector, _| Selector::parse(&all.both_as_text(&one)).unwrap();
+    let all = (1..20).fold(one.clone(), and);
+    assert_eq!(
+        all.to_string(),
+        alloc::vec![format!("({one})"); 20].join(" and ")
+    );
+}
+
+#[test]
 fn names_and_identifiers_of_earlier_versions_keep_their_meaning() {
     for (path, doubt) in [
         ("env=prod", Some(Doubt::PlainPairs)),
         ("a/*", Some(Doubt::Wildcard)),
+        ("a/*.txt", Some(Doubt::Wildcard)),
+        ("a\u{202a}", Some(Doubt::Invisible)),
+        ("a\u{200d}", Some(Doubt::Invisible)),
+        ("👩\u{200d}💻", None),
+        (r"a\u200b", Some(Doubt::Escape)),
+        (r"C:\u1234", None),
         ("logs/day=7", None),
     ] {
         let key = Key::from_text(path).unwrap();
