@@ -25,6 +25,7 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 PYTHON = ROOT / "adapters/clients/python"
 NODE = ROOT / "adapters/clients/node"
+MANUAL = (ROOT / "README.md", ROOT / "docs/CLIENTS.md")
 # A folder for each release that has these clients, with programs that were written for them.
 PROGRAMS = ROOT / "tests/released/programs"
 # These only end a test that hangs. The first is below the ttl `LONG` of the cases.
@@ -81,7 +82,17 @@ class Run:
             self.passed += 1
             print(f"test {name} ... ok ({time.monotonic() - began:.1f} s)", flush=True)
 
+    def skips(self, need: str, name: str) -> bool:
+        """Whether `TENURE_SKIP` has what this test needs. If so, reports it as skipped."""
+        if need not in os.environ.get("TENURE_SKIP", "").split(","):
+            return False
+        print(f"SKIPPED ({need}): {name}", flush=True)
+        self.passed += 1  # as cargo counts it
+        return True
+
     def command(self, driver: str) -> list[str]:
+        if driver == "go":
+            return [str(self.room / "go/driver")]
         if driver == "node":
             return ["node", str(self.room / "node/driver.mjs")]
         if driver == "rust":
@@ -122,7 +133,8 @@ class Run:
 
     async def output(self, *command: str | Path, input: str = "", **variables: str) -> str:
         """Runs a program, which must succeed, with the address of the calm server."""
-        pipe, place = asyncio.subprocess.PIPE, {"TENURE_URLS": self.clusters.calm.urls[0]}
+        pipe = asyncio.subprocess.PIPE
+        place = {"TENURE_URLS": self.clusters.calm.urls[0]}
         process = await asyncio.create_subprocess_exec(
             *command, stdin=pipe, stdout=pipe, stderr=pipe, env=ENVIRONMENT | place | variables
         )
@@ -139,10 +151,10 @@ class Run:
         is_fresh = await self.output(*generator, input=document) == file.read_text()
         assert is_fresh, f"{file} is not what {Path(generator[-1]).name} makes of /openapi.json"
 
-    async def examples(self, language: str) -> None:
-        """Runs each example of the manual. Its comments `prints: TEXT` tell what it prints."""
-        pages = "".join((ROOT / page).read_text() for page in ("README.md", "docs/CLIENTS.md"))
-        blocks = re.findall(f"```{language}\n(.*?)```", pages, re.S)
+    async def examples(self, language: str, *pages: Path) -> None:
+        """Runs each example of these pages. Its comments `prints: TEXT` tell what it prints."""
+        manual = "".join(page.read_text() for page in pages)
+        blocks = re.findall(f"```{language}\n(.*?)```", manual, re.S)
         assert blocks
         program, file = sys.executable, self.room / "example.py"
         if language == "js":
@@ -180,10 +192,7 @@ class Run:
         for commit in sorted(folder.name for folder in PROGRAMS.iterdir()):
             await self.test(f"{language}::program_of_{commit}", partial(run, commit, False))
             name = f"{language}::client_of_{commit}"
-            if "releases" in os.environ.get("TENURE_SKIP", "").split(","):
-                print(f"SKIPPED (releases): {name}", flush=True)
-                self.passed += 1  # as cargo counts it
-            else:
+            if not self.skips("releases", name):
                 await self.test(name, partial(run, commit, True))
 
     async def python_checks(self) -> None:
@@ -195,7 +204,8 @@ class Run:
             "python::own_tests",
             lambda: self.output(sys.executable, PYTHON / "tests/test_client.py"),
         )
-        await self.test("python::examples", lambda: self.examples("python"))
+        await self.test("python::examples", lambda: self.examples("python", *MANUAL))
+        await self.test("python::readme", lambda: self.examples("python", PYTHON / "README.md"))
         await self.programs("python", self.python_program)
 
     async def node_checks(self) -> None:
@@ -205,7 +215,8 @@ class Run:
         await self.test("node::types", lambda: self.is_generated(types, "node", generator))
         own = ["node", "--test", "--test-force-exit"]  # a failed test may still hold a lock
         await self.test("node::own_tests", lambda: self.output(*own, *tests))
-        await self.test("node::examples", lambda: self.examples("js"))
+        await self.test("node::examples", lambda: self.examples("js", *MANUAL))
+        await self.test("node::readme", lambda: self.examples("js", NODE / "README.md"))
         await self.programs("node", self.node_program)
 
 
@@ -220,6 +231,8 @@ async def main(room: Path, drivers: list[str], data: Path) -> bool:
         foreign=Cluster(data / "foreign", 1, tls=True),
     )
     run = Run(room, clusters)
+    if "go" in drivers and run.skips("go", "the Go client"):
+        drivers.remove("go")
     try:
         async with asyncio.timeout(CASE_SECONDS):
             await asyncio.gather(*(cluster.start() for cluster in vars(clusters).values()))
