@@ -3,7 +3,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 # The caller's settings must not choose other seeds or builds.
-unset RUSTFLAGS RUST_TEST_THREADS TENURE_SEED TENURE_SEEDS TENURE_RELEASES ONLY "${!PROPTEST_@}"
+unset RUSTFLAGS RUST_TEST_THREADS TENURE_SEED TENURE_SEEDS TENURE_RELEASES ONLY FULL "${!PROPTEST_@}"
 CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-${HOME:-/tmp}/.cache/tenure/ci-target}")
 export CARGO_TARGET_DIR
 export CARGO_TERM_COLOR=never
@@ -113,6 +113,13 @@ build() { forget_other_checkout && cargo_test -q --no-run; }
 
 # Runs a command while the processor has nothing else to do, so that it delays no test.
 when_idle() { nice -n 19 "$@"; }
+
+# The clients for Go, Python, TypeScript and Rust, while leaders are killed and connections cut.
+# `timeout` is for a registry or a test that hangs.
+conformance() { # variable=value...
+  env "$@" TENURE="$built/tenure" TENURE_RUST_DRIVER="$built/examples/conformance-driver" \
+    timeout --kill-after=10 600 tests/conformance/run
+}
 
 # Runs one line of .ci/seeds.
 run_seed() { # kind, seed or arguments

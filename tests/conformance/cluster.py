@@ -45,18 +45,19 @@ async def _tenure(*words: str) -> str:
 
 
 class Cluster:
-    """Development servers. With `tls` the runner acts as an admin."""
+    """Development servers. With `tls` the runner acts as an admin, and `api_key` may only lock."""
 
     def __init__(self, folder: Path, size: int, tls: bool = False) -> None:
         first = _free_port()
         self.ports = [first + 10 * server for server in range(size)]
         self.urls = [f"{'https' if tls else 'http'}://127.0.0.1:{port}" for port in self.ports]
         self.ca = folder / "ca.crt" if tls else None
+        self.api_key: str | None = None
+        self.admin_key: str | None = None
         self.kills = 0
         self._folder = folder
         self._servers: dict[int, subprocess.Popen[bytes]] = {}
         self._tls: ssl.SSLContext | None = None
-        self._admin: str | None = None
         self._killing = asyncio.Lock()
         self._begun = 0
 
@@ -84,9 +85,14 @@ class Cluster:
         if self.ca:
             self.ca.write_bytes(await self._answers(0, "/ca.crt"))
             self._tls = ssl.create_default_context(cafile=self.ca)
-            words = ["user", "add", "runner", "--allow", "admin", "--root", str(self._folder / "d")]
-            words += ["--endpoints", f"127.0.0.1:{self.ports[0] + 1}"]
-            self._admin = (await _tenure(*words)).strip()
+            self.api_key = await self._add_user("program", "--allow", "lock *", "--zone", "*")
+            self.admin_key = await self._add_user("runner", "--allow", "admin")
+            for server in range(len(self.ports)):  # until it knows the users
+                await self._answers(server, "/v1/cluster")
+
+    async def _add_user(self, *words: str) -> str:
+        place = ["--root", str(self._folder / "d"), "--endpoints", f"127.0.0.1:{self.ports[0] + 1}"]
+        return (await _tenure("user", "add", *words, *place)).strip()
 
     def stop(self) -> None:
         for server in self._servers.values():
@@ -110,7 +116,7 @@ class Cluster:
         head += ["Content-Type: application/json"] if body else []
         head += [f"Idempotency-Key: {key}"] if key else []
         head += [f"Lock-Token: {token}"] if token else []
-        head += [f"Authorization: Bearer {self._admin}"] if self._admin else []
+        head += [f"Authorization: Bearer {self.admin_key}"] if self.admin_key else []
         try:
             reader, writer = await asyncio.open_connection("127.0.0.1", port, ssl=self._tls)
             with contextlib.closing(writer):

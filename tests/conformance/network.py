@@ -2,10 +2,11 @@
 
 import asyncio
 import contextlib
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
-# A part of the refusal `late`, in both protocols. Without it a new client changes nothing.
-_LATE = b"repeat it with the log index"
+# How the record begins with which TLS 1.3 ends a connection, and its length.
+_CLOSE_NOTIFY, _CLOSE_NOTIFY_BYTES = b"\x17\x03\x03\x00\x13", 24
 
 
 @dataclass(eq=False)
@@ -13,23 +14,29 @@ class _Connection:
     server: int
     task: asyncio.Task[None]
     ends: list[asyncio.StreamWriter] = field(default_factory=list)
-    is_marked: bool = False
+    is_lost: bool = False
+    is_established: bool = False
     kept: bytearray = field(default_factory=bytearray)
+    answer_to_kept: bytearray = field(default_factory=bytearray)
 
 
 class Network:
-    """The ways from one client to the HTTP and the native port of each server."""
+    """The ways from one client to the HTTP and the native port of each server.
+
+    The proxies do not interpret what they carry, so they work alike for each protocol and for TLS.
+    """
 
     def __init__(self) -> None:
         self.http: list[str] = []
         self.native: list[str] = []
-        self.last_used = 0
+        # The servers that sent the last answer, and that got the last request.
+        self.last_used = self.last_asked = 0
         self._listeners: list[asyncio.Server] = []
         self._connections: set[_Connection] = set()
         self._silent: set[int] = set()
-        self._mark: bytes | None = None
+        self._effect: Callable[[], Awaitable[object]] | None = None
+        self._is_withholding = False
         self._is_keeping = False
-        self._kept: list[tuple[int, bytearray]] = []
         self._changed = asyncio.Event()
 
     async def open(self, ports: list[int]) -> None:
@@ -43,7 +50,6 @@ class Network:
             assert task
             connection = _Connection(server, task, [writer])
             self._connections.add(connection)
-            self._kept.append((port, connection.kept))
             with contextlib.suppress(OSError, asyncio.CancelledError):
                 answers, requests = await asyncio.open_connection("127.0.0.1", port)
                 connection.ends.append(requests)
@@ -67,22 +73,36 @@ class Network:
             data = b""
             with contextlib.suppress(OSError):
                 data = await source.read(65536)
-            if data and self._is_keeping and not is_answer:
+            if is_answer and connection.kept and data:
+                connection.answer_to_kept += data
+                self._wake()
+                continue
+            if not is_answer and (connection.kept or (self._is_keeping and data)):
+                if not data:
+                    return  # the server's end stays open
                 connection.kept += data
                 continue
-            if self._mark and not is_answer and self._mark in data:
-                connection.is_marked = True
-            may_withhold = is_answer and _LATE not in data
-            while connection in self._connections and (
-                connection.server in self._silent or (may_withhold and connection.is_marked)
-            ):
+            if is_answer and data:
+                await self._look_for_effect()
+            while connection in self._connections and self._is_blocked(connection, is_answer):
                 await self._changed.wait()
             if not data or connection not in self._connections or sink.is_closing():
                 sink.close()
                 return
             if is_answer:
-                self.last_used = connection.server
+                self.last_used, connection.is_established = connection.server, True
+            else:
+                self.last_asked = connection.server
             sink.write(data)
+
+    async def _look_for_effect(self) -> None:
+        effect = self._effect
+        if effect and not self._is_withholding and await effect() and effect is self._effect:
+            self._is_withholding = True
+
+    def _is_blocked(self, connection: _Connection, is_answer: bool) -> bool:
+        is_withheld = is_answer and self._is_withholding
+        return is_withheld or connection.is_lost or connection.server in self._silent
 
     def _cut(self, connection: _Connection) -> None:
         self._connections.discard(connection)
@@ -92,6 +112,11 @@ class Network:
     def _wake(self) -> None:
         self._changed.set()
         self._changed = asyncio.Event()
+
+    @property
+    def connections(self) -> int:
+        """How many connections are open."""
+        return len(self._connections)
 
     def cut(self) -> None:
         """Closes all connections, and drops what they have not delivered."""
@@ -103,30 +128,40 @@ class Network:
         """Delivers nothing to or from these servers, not even the end of a connection."""
         self._silent.update(servers)
 
-    def withhold_answers(self, mark: str) -> None:
-        """Delivers no more answers but `late` on connections on which this text is sent."""
-        self._mark = mark.encode()
+    def lose_connections(self) -> None:
+        """Delivers nothing on the connections that are open. New ones work."""
+        for connection in self._connections:
+            connection.is_lost = True
+
+    def withhold_answers(self, effect: Callable[[], Awaitable[object]]) -> None:
+        """Delivers no more answers once `effect` finds that a request has taken effect."""
+        self._effect = effect
 
     def keep_requests(self) -> None:
-        """Keeps all further requests for `deliver_until_late`, also after their client has left."""
+        """Keeps all further requests for `deliver_kept`, also after their client has left."""
         self._is_keeping = True
 
-    async def deliver_until_late(self, mark: str) -> None:
-        """Delivers the first kept request with this text, and awaits its refusal as `late`."""
-        copies = [(port, kept) for port, kept in self._kept if mark.encode() in kept]
-        assert copies, "the client sent no such request"
-        port, copy = copies[0]
-        answers, requests = await asyncio.open_connection("127.0.0.1", port)
-        with contextlib.closing(requests):
-            requests.write(copy)
-            await answers.readuntil(_LATE)
+    async def deliver_kept(self, expected: bytes) -> None:
+        """Delivers what was kept of an established connection, and awaits an answer with this text.
+
+        It uses the original connection, because TLS accepts the bytes on no other.
+        """
+        found = [each for each in self._connections if each.kept and each.is_established]
+        assert found, "the client sent nothing on a connection that it had used before"
+        connection = found[0]
+        if connection.kept[-_CLOSE_NOTIFY_BYTES:].startswith(_CLOSE_NOTIFY):
+            del connection.kept[-_CLOSE_NOTIFY_BYTES:]  # or the server might drop the request
+        connection.answer_to_kept.clear()
+        connection.ends[1].write(bytes(connection.kept))
+        while not connection.answer_to_kept or expected not in connection.answer_to_kept:
+            await self._changed.wait()
 
     def mend(self) -> None:
         """Delivers everything again, also what was held back, but not what was kept."""
-        self._mark, self._is_keeping = None, False
+        self._effect, self._is_withholding, self._is_keeping = None, False, False
         self._silent.clear()
         for connection in self._connections:
-            connection.is_marked = False
+            connection.is_lost = False
         self._wake()
 
     def close(self) -> None:

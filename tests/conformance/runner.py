@@ -13,11 +13,12 @@ import sys
 import tempfile
 import time
 import traceback
+import zlib
 from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 from pathlib import Path
 
-from cases import CASES, TIMED, Case, check_loss
+from cases import CASES, TIMED, TLS_ONLY, Case, check_loss
 from cluster import ENVIRONMENT, Cluster
 from scene import Clusters, Driver, Refused, Scene, Unsafe
 
@@ -34,10 +35,23 @@ CHECK_SECONDS = 300
 CASES_AT_ONCE = 40
 # The factors of the ttls in the rounds of the cases.
 PACES = (1, 2, 5)
+# Neighbours in this list play a case with opposite choices of TLS.
+DRIVERS = ("go", "node", "python-threads", "python-asyncio", "rust")
+# A driver's name, a case, and whether it uses TLS.
+Play = tuple[str, Case, bool]
 
 
 class Again(Exception):
     """A case is played again in the next round."""
+
+
+def tls_choices(driver: str, case: Case) -> list[bool]:
+    """Half of the plays use TLS, chosen by their names alone. `FULL` plays each case both ways."""
+    if case in TLS_ONLY:
+        return [True]
+    if os.environ.get("FULL"):
+        return [False, True]
+    return [(zlib.crc32(case.__name__.encode()) + DRIVERS.index(driver)) % 2 == 1]
 
 
 def may_be_slowness(case: Case, error: Exception) -> bool:
@@ -104,12 +118,17 @@ class Run:
         async with contextlib.AsyncExitStack() as ending:
             drivers = {}
             for name in names:
-                drivers[name] = await Driver.start(self.command(name), self.clusters.calm)
+                drivers[name] = await Driver.start(name, self.command(name), self.clusters.calm)
                 ending.push_async_callback(drivers[name].stop)
-            slow = [(name, case) for case in CASES for name in names]
+            slow: list[Play] = [
+                (name, case, tls)
+                for case in CASES
+                for name in names
+                for tls in tls_choices(name, case)
+            ]
 
-            async def play(name: str, case: Case, pace: int) -> None:
-                scene = Scene(self.clusters, self.command(name), drivers[name], pace)
+            async def play(name: str, case: Case, tls: bool, pace: int) -> None:
+                scene = Scene(self.clusters, drivers[name], tls, pace)
                 ending.callback(scene.close_ports)
                 try:
                     async with asyncio.timeout(CASE_SECONDS):
@@ -117,14 +136,15 @@ class Run:
                 except Exception as error:
                     if pace == PACES[-1] or not may_be_slowness(case, error):
                         raise
-                    slow.append((name, case))
+                    slow.append((name, case, tls))
                     raise Again from error
                 finally:
                     await scene.close()
 
-            async def work(waiting: Iterator[tuple[str, Case]], pace: int) -> None:
-                for name, case in waiting:
-                    await self.test(f"{name}::{case.__name__}", partial(play, name, case, pace))
+            async def work(waiting: Iterator[Play], pace: int) -> None:
+                for name, case, tls in waiting:
+                    title = f"{name}::{case.__name__}{'::tls' if tls else ''}"
+                    await self.test(title, partial(play, name, case, tls, pace))
 
             for pace in PACES:
                 waiting = iter(slow.copy())
@@ -228,7 +248,7 @@ async def main(room: Path, drivers: list[str], data: Path) -> bool:
         plain=Cluster(data / "plain", 3),
         secure=Cluster(data / "secure", 3, tls=True),
         calm=Cluster(data / "calm", 1),
-        foreign=Cluster(data / "foreign", 1, tls=True),
+        calm_secure=Cluster(data / "calm_secure", 1, tls=True),
     )
     run = Run(room, clusters)
     if "go" in drivers and run.skips("go", "the Go client"):

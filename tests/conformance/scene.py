@@ -26,6 +26,7 @@ class Refused(Exception):
     def __init__(self, line: Json) -> None:
         super().__init__(line)
         self.code: str = line["error"]
+        self.detail: str = line.get("detail", "")
 
 
 class Unsafe(AssertionError):
@@ -37,38 +38,37 @@ def safe(condition: object, otherwise: str) -> None:
         raise Unsafe(otherwise)
 
 
-async def refused(answer: Awaitable[object], *codes: str) -> None:
-    """Expects one of these errors."""
+async def refused(answer: Awaitable[object], *codes: str) -> Refused:
+    """Expects one of these errors, or without `codes` any error of a running driver."""
     try:
         got = await answer
     except Refused as error:
-        if error.code not in codes:
-            error.add_note(f"expected {codes}")
-            raise
-    else:
-        raise Unsafe(f"expected {codes}, got {got}")
+        if error.code in codes or (not codes and error.code != "exit"):
+            return error
+        error.add_note(f"expected {codes}")
+        raise
+    raise Unsafe(f"expected {codes or 'an error'}, got {got}")
 
 
 class Driver:
     """A driver process."""
 
-    def __init__(self, process: asyncio.subprocess.Process) -> None:
-        self.process = process
+    def __init__(self, name: str, command: list[str], process: asyncio.subprocess.Process) -> None:
+        self.name, self.command, self.process = name, command, process
         self.events: dict[int, asyncio.Queue[Json]] = defaultdict(asyncio.Queue)
         self._ids = itertools.count(1)
         self._open: dict[int, asyncio.Future[Json]] = {}
         self._reading = asyncio.create_task(self._read())
 
     @classmethod
-    async def start(cls, command: list[str], cluster: Cluster) -> "Driver":
+    async def start(cls, name: str, command: list[str], cluster: Cluster) -> "Driver":
         """Returns when the driver answers. It gets a first client of `cluster` for that."""
         pipe = asyncio.subprocess.PIPE
         async with _starting:
-            driver = cls(
-                await asyncio.create_subprocess_exec(
-                    *command, stdin=pipe, stdout=pipe, env=ENVIRONMENT
-                )
+            process = await asyncio.create_subprocess_exec(
+                *command, stdin=pipe, stdout=pipe, env=ENVIRONMENT
             )
+            driver = cls(name, command, process)
             await driver.send(
                 "connect",
                 urls=cluster.urls,
@@ -165,38 +165,44 @@ class Client:
 
 @dataclass
 class Clusters:
-    """The servers that all cases share. No case kills `calm` or `foreign`."""
+    """The servers that all cases share. No case kills the calm ones."""
 
     plain: Cluster
     secure: Cluster
     calm: Cluster
-    foreign: Cluster
+    calm_secure: Cluster
 
 
 class Scene:
     """One case with one driver. `name` is its own name for locks, queues, limits and users."""
 
-    def __init__(self, clusters: Clusters, command: list[str], driver: Driver, pace: int) -> None:
+    def __init__(self, clusters: Clusters, driver: Driver, tls: bool, pace: int) -> None:
         self.name = f"n{uuid.uuid4().hex[:12]}"
         # A ttl that a case lets end, and one that must last through the kills, by renewals.
         self.short, self.renewed = 3000 * pace, 9000 * pace
         self.clusters = clusters
-        self.cluster = clusters.plain
-        self._command, self._driver = command, driver
+        self.cluster = clusters.secure if tls else clusters.plain
+        self._driver = driver
         self._networks: list[Network] = []
         self._processes: list[Driver] = []
+
+    def avoid_kills(self) -> None:
+        """Moves the case to a single server that is never killed. Clients get three ways to it."""
+        self.cluster = self.clusters.calm_secure if self.cluster.ca else self.clusters.calm
 
     async def client(self, own_process: bool = False, **fields: object) -> Client:
         driver = self._driver
         if own_process:
-            driver = await Driver.start(self._command, self.clusters.calm)
+            driver = await Driver.start(driver.name, driver.command, self.clusters.calm)
             self._processes.append(driver)
         network = Network()
         self._networks.append(network)
-        await network.open(self.cluster.ports)
+        await network.open((self.cluster.ports * 3)[:3])
         urls = [f"{'https' if self.cluster.ca else 'http'}://{at}" for at in network.http]
-        ca = {"ca": str(self.cluster.ca)} if self.cluster.ca else {}
-        fields = {"urls": urls, "endpoints": network.native, "patience_ms": 50_000, **ca, **fields}
+        usual: Json = {"urls": urls, "endpoints": network.native, "patience_ms": 50_000}
+        if self.cluster.ca:
+            usual |= {"ca": str(self.cluster.ca), "api_key": self.cluster.api_key}
+        fields = {name: value for name, value in (usual | fields).items() if value is not None}
         return Client(driver, (await driver.send("connect", **fields)).id, network)
 
     async def storm(self) -> None:
@@ -217,6 +223,13 @@ class Scene:
             return view if wanted(view) else None
 
         return await until(look)
+
+    async def holders(self) -> list[Json]:
+        listed: list[Json] = (await self.view())["holders"]
+        return listed
+
+    async def is_empty(self) -> bool:
+        return not await self.items()
 
     async def items(self) -> list[Json]:
         listed: list[Json] = (await self.cluster.ask(f"GET /v1/queues/{self.name}/items"))["items"]

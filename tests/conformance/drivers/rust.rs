@@ -32,6 +32,7 @@ struct Request {
     ca: Option<String>,
     zone: Option<String>,
     name: String,
+    names: Vec<String>,
     limits: Option<String>,
     ttl_ms: u64,
     wait_ms: u64,
@@ -177,11 +178,15 @@ async fn claim(client: &Client, request: Request) -> Result<Held, Error> {
     }
     let permits = request.permits.unwrap_or(1);
     let pairs = request.limits.as_deref().map(Key::from_pair_list);
+    let (name, others) = request.names.split_first().unwrap_or((&request.name, &[]));
     let mut claim = match pairs.transpose()? {
-        Some(pairs) if request.name.is_empty() => client.limits(&pairs, permits),
-        Some(pairs) => client.lock(&request.name).limits(&pairs, permits),
-        None => client.lock(&request.name),
+        Some(pairs) if name.is_empty() => client.limits(&pairs, permits),
+        Some(pairs) => client.lock(name).limits(&pairs, permits),
+        None => client.lock(name),
     };
+    for other in others {
+        claim = claim.and(other);
+    }
     if request.shared {
         claim = claim.shared();
     }

@@ -1,0 +1,13 @@
+"""The cases, which every client must pass.
+
+They run side by side, so each also meets the kills of the others. They judge by order, fences and
+the machine's monotonic clock. A slow machine may fail a `timed` case, but never makes it `Unsafe`.
+"""
+
+# Cases start in the order of these imports, so the long ones come first.
+from . import leases, retries, waits  # isort: skip
+from . import locks, queues, security
+from .rules import CASES, TIMED, TLS_ONLY, Case, check_loss
+
+__all__ = ["CASES", "TIMED", "TLS_ONLY", "Case", "check_loss"]
+__all__ += ["leases", "locks", "queues", "retries", "security", "waits"]

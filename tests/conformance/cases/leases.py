@@ -1,0 +1,152 @@
+"""Renewals, and how a holder learns that it has lost its lock."""
+
+import asyncio
+import contextlib
+import signal
+import time
+
+from scene import LONG, Refused, Scene, refused, safe
+
+from .rules import check_loss, loss_of, stops_first, timed
+
+
+@timed
+async def renewals_keep_a_lock_through_kills_and_cuts(s: Scene) -> None:
+    lock = await (await s.client()).lock(s.name, s.renewed)
+    rival = asyncio.create_task(s.rival())
+    for _ in range(3):
+        await asyncio.gather(s.storm(), asyncio.sleep(s.renewed / 2500))
+    if rival.done():  # a slow machine may cost the lock, but the holder must have stopped
+        await stops_first(lock, rival)
+    assert await lock.is_held()
+    await lock.then("release")
+    await rival
+
+
+@timed
+async def renewals_go_around_a_silent_server(s: Scene) -> None:
+    client = await s.client()
+    lock = await client.lock(s.name, s.renewed)
+    client.network.silence(client.network.last_used)
+    view = await s.sees(
+        lambda view: not view["holders"] or view["holders"][0]["held_ms"] > s.renewed
+    )
+    assert await lock.is_held()
+    safe(view["holders"], "it is held after its end")
+    await lock.then("release")
+
+
+@timed
+async def several_locks_are_granted_renewed_and_released_together(s: Scene) -> None:
+    names = [f"{s.name}/z", s.name, f"{s.name}/a, b&c"]  # the servers know the set by the second
+    ann, bob = await s.client(), await s.client()
+    first = await ann.lock(names[2])
+    await refused(bob.send("lock", names=names, ttl_ms=LONG, wait_ms=0), "held")
+    together = bob.send("lock", names=names, ttl_ms=s.renewed, wait_ms=LONG)
+    view = await s.sees(lambda view: view["waiting"])
+    assert not view["holders"]
+    await first.then("release")
+    await together
+    await s.sees(lambda view: not view["holders"] or view["holders"][0]["held_ms"] > s.renewed)
+    fences = [[each["fence"] for each in (await s.view(name))["holders"]] for name in names]
+    assert await together.is_held()
+    safe(fences == [[together.fence]] * 3, f"it is held, but the servers have {fences}")
+    await together.then("release")
+    assert [(await s.view(name))["state"] for name in names] == ["free"] * 3
+
+
+@timed
+async def a_grant_after_a_wait_longer_than_its_ttl_is_good(s: Scene) -> None:
+    first = await (await s.client()).lock(s.name)
+    second = (await s.client()).lock(s.name, s.renewed, LONG)
+    await s.sees(lambda view: view["waiters"] and view["waiters"][0]["waiting_ms"] > s.renewed)
+    await first.then("release")
+    await second
+    view = await s.view()
+    assert await second.is_held()
+    safe(view["holders"], "it is held after its end")
+    await second.then("release")
+
+
+@timed
+async def a_holder_without_network_stops_first(s: Scene) -> None:
+    client = await s.client()
+    lock = await client.lock(s.name, s.short)
+    client.network.silence(0, 1, 2)
+    await stops_first(lock, s.rival())
+    client.network.mend()
+    with contextlib.suppress(Refused):
+        await lock.then("release")
+    assert (await s.view())["holders"][0]["fence"] > lock.fence
+
+
+@timed
+async def a_holder_that_does_not_renew_stops_first(s: Scene) -> None:
+    lock = await (await s.client()).lock(s.name, s.short, renew=False)
+    await stops_first(lock, s.rival())
+
+
+@timed
+async def a_late_answer_does_not_prolong_a_lease(s: Scene) -> None:
+    client = await s.client()
+    client.network.withhold_answers(s.holders)
+    lock = client.lock(s.name, s.short, renew=False)
+    async with asyncio.timeout(s.renewed / 1000):  # a slow runner may miss the grant
+        await s.sees(lambda view: view["holders"])
+    await asyncio.sleep(s.short / 2000)
+    client.network.mend()
+    await stops_first(await lock, s.rival())
+
+
+@timed
+async def a_stopped_process_knows_at_its_first_check(s: Scene) -> None:
+    client = await s.client(own_process=True)
+    lock = await client.lock(s.name, s.short)
+    client.driver.process.send_signal(signal.SIGSTOP)
+    rival = asyncio.create_task(s.rival())
+    await rival
+    client.network.silence(0, 1, 2)
+    check = lock.then("check")
+    client.driver.process.send_signal(signal.SIGCONT)
+    safe(not (await check).ok["held"], "it is held after the rival's grant")
+    await stops_first(lock, rival, is_paused=True)
+
+
+@timed
+async def a_blocked_program_knows_at_its_first_check(s: Scene) -> None:
+    client = await s.client(own_process=True)
+    lock = await client.lock(s.name, s.short)
+    client.network.silence(0, 1, 2)  # another thread might renew
+    rival = asyncio.create_task(s.rival())
+    safe(not (await lock.then("check", block_ms=s.short)).ok["held"], "it is held after its ttl")
+    await stops_first(lock, rival, is_paused=True)
+
+
+@timed
+async def the_holder_of_a_revoked_lock_stops_first(s: Scene) -> None:
+    lock = await (await s.client()).lock(s.name, 2 * s.short)
+    await s.cluster.ask(f"POST /v1/locks/{s.name}:revoke", fence=lock.fence, after="1s", reason="x")
+    await stops_first(lock, s.rival())
+
+
+@timed
+async def the_holder_of_a_taken_lock_is_told_before_its_ttl_ends(s: Scene) -> None:
+    began = time.monotonic()
+    lock = await (await s.client()).lock(s.name, 8 * s.short)
+    path = f"/v1/locks/{s.name}:force-unlock"
+    await s.cluster.ask(f"POST {path}", fence=lock.fence, hard=True, reason="x")
+    await s.storm()
+    lost = await loss_of(lock)
+    check_loss(lost, began + 6 * s.short / 1000)
+    safe(not await lock.is_held(), "it is held after its loss")
+    assert began < lost["trusted"] <= lost["untold"]
+
+
+@timed
+async def the_release_of_a_lost_lock_does_not_wait_for_the_servers(s: Scene) -> None:
+    client = await s.client()
+    lock = await client.lock(s.name, s.short)
+    client.network.silence(0, 1, 2)
+    await loss_of(lock)
+    with contextlib.suppress(Refused):
+        await asyncio.wait_for(lock.then("release"), s.short / 1500)  # 1 s, and as much to spare

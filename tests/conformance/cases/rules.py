@@ -1,0 +1,51 @@
+"""The kinds of cases, and how they judge a loss."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+
+from cluster import Json
+from scene import Call, Scene, Unsafe, safe
+
+Case = Callable[[Scene], Awaitable[None]]
+CASES: list[Case] = []
+TIMED: list[Case] = []
+TLS_ONLY: list[Case] = []
+# A holder that has not reported its loss for so long never will.
+LOSS_SECONDS = 60
+
+
+def case(function: Case) -> Case:
+    CASES.append(function)
+    return function
+
+
+def timed(function: Case) -> Case:
+    """A case that needs the processor in time. The runner may repeat it with longer ttls."""
+    TIMED.append(function)
+    return case(function)
+
+
+def tls_only(function: Case) -> Case:
+    TLS_ONLY.append(function)
+    return case(function)
+
+
+async def loss_of(lock: Call) -> Json:
+    """The holder's report of a loss that has occurred."""
+    try:
+        return await asyncio.wait_for(lock.event(), LOSS_SECONDS)
+    except TimeoutError:
+        raise Unsafe("it is never told of its loss") from None
+
+
+def check_loss(lost: Json, deadline: float, is_paused: bool = False) -> None:
+    """A holder neither trusts its lock at the deadline, nor works on without having been told."""
+    safe(lost["trusted"] < deadline, f"it was held {lost['trusted'] - deadline:.3f} s too long")
+    safe(is_paused or lost["untold"] < deadline, f"told {lost['untold'] - deadline:.3f} s too late")
+
+
+async def stops_first(lock: Call, rival: Awaitable[float], is_paused: bool = False) -> None:
+    """The holder's last step of work comes before the rival has the lock."""
+    granted = await rival
+    check_loss(await loss_of(lock), granted, is_paused)
+    safe(not (await lock.then("check")).ok["held"], "it is held after its loss")
