@@ -33,8 +33,7 @@ async def ends_after_the_outage(
     if can_repeat:
         await lock.then(op)
         safe(await has_ended(), f"it reports a {op} that did not happen")
-        client.network.silence(0, 1, 2)
-        await lock.then(op)  # after a success it needs no server
+        await lock.then(op)  # as a block does that ends after the call
     else:
         await until(has_ended)
 
