@@ -15,7 +15,7 @@ class _Connection:
     task: asyncio.Task[None]
     ends: list[asyncio.StreamWriter] = field(default_factory=list)
     is_lost: bool = False
-    is_established: bool = False
+    is_older_than_keeping: bool = False
     kept: bytearray = field(default_factory=bytearray)
     answer_to_kept: bytearray = field(default_factory=bytearray)
 
@@ -90,7 +90,7 @@ class Network:
                 sink.close()
                 return
             if is_answer:
-                self.last_used, connection.is_established = connection.server, True
+                self.last_used = connection.server
             else:
                 self.last_asked = connection.server
             sink.write(data)
@@ -140,14 +140,16 @@ class Network:
     def keep_requests(self) -> None:
         """Keeps all further requests for `deliver_kept`, also after their client has left."""
         self._is_keeping = True
+        for connection in self._connections:
+            connection.is_older_than_keeping = True
 
     async def deliver_kept(self, expected: bytes) -> None:
-        """Delivers what was kept of an established connection, and awaits an answer with this text.
+        """Delivers the first request that was kept, and awaits an answer with this text.
 
         It uses the original connection, because TLS accepts the bytes on no other.
         """
-        found = [each for each in self._connections if each.kept and each.is_established]
-        assert found, "the client sent nothing on a connection that it had used before"
+        found = [each for each in self._connections if each.kept and each.is_older_than_keeping]
+        assert len(found) == 1, "the client must send it on the connection that it had open"
         connection = found[0]
         if connection.kept[-_CLOSE_NOTIFY_BYTES:].startswith(_CLOSE_NOTIFY):
             del connection.kept[-_CLOSE_NOTIFY_BYTES:]  # or the server might drop the request

@@ -88,6 +88,7 @@ async def a_holder_that_does_not_renew_stops_first(s: Scene) -> None:
 
 @timed
 async def a_late_answer_does_not_prolong_a_lease(s: Scene) -> None:
+    s.avoid_kills()  # a kill would delay the answer for longer than the lease
     client = await s.client()
     client.network.withhold_answers(s.holders)
     lock = client.lock(s.name, s.short, renew=False)
