@@ -13,11 +13,12 @@ import sys
 import tempfile
 import time
 import traceback
+import zlib
 from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 from pathlib import Path
 
-from cases import CASES, TIMED, Case, check_loss
+from cases import CASES, TIMED, TLS_ONLY, Case, check_loss
 from cluster import ENVIRONMENT, Cluster
 from scene import Clusters, Driver, Refused, Scene, Unsafe
 
@@ -25,6 +26,7 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 PYTHON = ROOT / "adapters/clients/python"
 NODE = ROOT / "adapters/clients/node"
+MANUAL = (ROOT / "README.md", ROOT / "docs/CLIENTS.md")
 # A folder for each release that has these clients, with programs that were written for them.
 PROGRAMS = ROOT / "tests/released/programs"
 # These only end a test that hangs. The first is below the ttl `LONG` of the cases.
@@ -33,10 +35,23 @@ CHECK_SECONDS = 300
 CASES_AT_ONCE = 40
 # The factors of the ttls in the rounds of the cases.
 PACES = (1, 2, 5)
+# Neighbours in this list play a case with opposite choices of TLS.
+DRIVERS = ("go", "node", "python-threads", "python-asyncio", "rust")
+# A driver's name, a case, and whether it uses TLS.
+Play = tuple[str, Case, bool]
 
 
 class Again(Exception):
     """A case is played again in the next round."""
+
+
+def tls_choices(driver: str, case: Case) -> list[bool]:
+    """Half of the plays use TLS, chosen by their names alone. `FULL` plays each case both ways."""
+    if case in TLS_ONLY:
+        return [True]
+    if os.environ.get("FULL"):
+        return [False, True]
+    return [(zlib.crc32(case.__name__.encode()) + DRIVERS.index(driver)) % 2 == 1]
 
 
 def may_be_slowness(case: Case, error: Exception) -> bool:
@@ -81,7 +96,17 @@ class Run:
             self.passed += 1
             print(f"test {name} ... ok ({time.monotonic() - began:.1f} s)", flush=True)
 
+    def skips(self, need: str, name: str) -> bool:
+        """Whether `TENURE_SKIP` has what this test needs. If so, reports it as skipped."""
+        if need not in os.environ.get("TENURE_SKIP", "").split(","):
+            return False
+        print(f"SKIPPED ({need}): {name}", flush=True)
+        self.passed += 1  # as cargo counts it
+        return True
+
     def command(self, driver: str) -> list[str]:
+        if driver == "go":
+            return [str(self.room / "go/driver")]
         if driver == "node":
             return ["node", str(self.room / "node/driver.mjs")]
         if driver == "rust":
@@ -93,12 +118,17 @@ class Run:
         async with contextlib.AsyncExitStack() as ending:
             drivers = {}
             for name in names:
-                drivers[name] = await Driver.start(self.command(name), self.clusters.calm)
+                drivers[name] = await Driver.start(name, self.command(name), self.clusters.calm)
                 ending.push_async_callback(drivers[name].stop)
-            slow = [(name, case) for case in CASES for name in names]
+            slow: list[Play] = [
+                (name, case, tls)
+                for case in CASES
+                for name in names
+                for tls in tls_choices(name, case)
+            ]
 
-            async def play(name: str, case: Case, pace: int) -> None:
-                scene = Scene(self.clusters, self.command(name), drivers[name], pace)
+            async def play(name: str, case: Case, tls: bool, pace: int) -> None:
+                scene = Scene(self.clusters, drivers[name], tls, pace)
                 ending.callback(scene.close_ports)
                 try:
                     async with asyncio.timeout(CASE_SECONDS):
@@ -106,14 +136,15 @@ class Run:
                 except Exception as error:
                     if pace == PACES[-1] or not may_be_slowness(case, error):
                         raise
-                    slow.append((name, case))
+                    slow.append((name, case, tls))
                     raise Again from error
                 finally:
                     await scene.close()
 
-            async def work(waiting: Iterator[tuple[str, Case]], pace: int) -> None:
-                for name, case in waiting:
-                    await self.test(f"{name}::{case.__name__}", partial(play, name, case, pace))
+            async def work(waiting: Iterator[Play], pace: int) -> None:
+                for name, case, tls in waiting:
+                    title = f"{name}::{case.__name__}{'::tls' if tls else ''}"
+                    await self.test(title, partial(play, name, case, tls, pace))
 
             for pace in PACES:
                 waiting = iter(slow.copy())
@@ -122,7 +153,8 @@ class Run:
 
     async def output(self, *command: str | Path, input: str = "", **variables: str) -> str:
         """Runs a program, which must succeed, with the address of the calm server."""
-        pipe, place = asyncio.subprocess.PIPE, {"TENURE_URLS": self.clusters.calm.urls[0]}
+        pipe = asyncio.subprocess.PIPE
+        place = {"TENURE_URLS": self.clusters.calm.urls[0]}
         process = await asyncio.create_subprocess_exec(
             *command, stdin=pipe, stdout=pipe, stderr=pipe, env=ENVIRONMENT | place | variables
         )
@@ -139,10 +171,10 @@ class Run:
         is_fresh = await self.output(*generator, input=document) == file.read_text()
         assert is_fresh, f"{file} is not what {Path(generator[-1]).name} makes of /openapi.json"
 
-    async def examples(self, language: str) -> None:
-        """Runs each example of the manual. Its comments `prints: TEXT` tell what it prints."""
-        pages = "".join((ROOT / page).read_text() for page in ("README.md", "docs/CLIENTS.md"))
-        blocks = re.findall(f"```{language}\n(.*?)```", pages, re.S)
+    async def examples(self, language: str, *pages: Path) -> None:
+        """Runs each example of these pages. Its comments `prints: TEXT` tell what it prints."""
+        manual = "".join(page.read_text() for page in pages)
+        blocks = re.findall(f"```{language}\n(.*?)```", manual, re.S)
         assert blocks
         program, file = sys.executable, self.room / "example.py"
         if language == "js":
@@ -180,10 +212,7 @@ class Run:
         for commit in sorted(folder.name for folder in PROGRAMS.iterdir()):
             await self.test(f"{language}::program_of_{commit}", partial(run, commit, False))
             name = f"{language}::client_of_{commit}"
-            if "releases" in os.environ.get("TENURE_SKIP", "").split(","):
-                print(f"SKIPPED (releases): {name}", flush=True)
-                self.passed += 1  # as cargo counts it
-            else:
+            if not self.skips("releases", name):
                 await self.test(name, partial(run, commit, True))
 
     async def python_checks(self) -> None:
@@ -195,7 +224,8 @@ class Run:
             "python::own_tests",
             lambda: self.output(sys.executable, PYTHON / "tests/test_client.py"),
         )
-        await self.test("python::examples", lambda: self.examples("python"))
+        await self.test("python::examples", lambda: self.examples("python", *MANUAL))
+        await self.test("python::readme", lambda: self.examples("python", PYTHON / "README.md"))
         await self.programs("python", self.python_program)
 
     async def node_checks(self) -> None:
@@ -205,7 +235,8 @@ class Run:
         await self.test("node::types", lambda: self.is_generated(types, "node", generator))
         own = ["node", "--test", "--test-force-exit"]  # a failed test may still hold a lock
         await self.test("node::own_tests", lambda: self.output(*own, *tests))
-        await self.test("node::examples", lambda: self.examples("js"))
+        await self.test("node::examples", lambda: self.examples("js", *MANUAL))
+        await self.test("node::readme", lambda: self.examples("js", NODE / "README.md"))
         await self.programs("node", self.node_program)
 
 
@@ -217,9 +248,11 @@ async def main(room: Path, drivers: list[str], data: Path) -> bool:
         plain=Cluster(data / "plain", 3),
         secure=Cluster(data / "secure", 3, tls=True),
         calm=Cluster(data / "calm", 1),
-        foreign=Cluster(data / "foreign", 1, tls=True),
+        calm_secure=Cluster(data / "calm_secure", 1, tls=True),
     )
     run = Run(room, clusters)
+    if "go" in drivers and run.skips("go", "the Go client"):
+        drivers.remove("go")
     try:
         async with asyncio.timeout(CASE_SECONDS):
             await asyncio.gather(*(cluster.start() for cluster in vars(clusters).values()))
