@@ -8,7 +8,7 @@ use bytes::Bytes;
 use std::future::{Future, pending, poll_fn};
 use std::task::Poll;
 use std::time::Duration;
-use tenure_core::client::{Loss, News, Want};
+use tenure_core::client::{Failed, Loss, News, Want};
 use tenure_core::ids::{Fence, Slot, TicketId, Version};
 use tenure_core::machine::answer::{Answer, Grant};
 use tenure_core::machine::command::{Mode, Write};
@@ -18,9 +18,13 @@ use tenure_core::node::input::{Ask, Proof, Token, Verify};
 use tenure_core::query::{Claim, EventId, Scope, Transition, What};
 use tenure_core::time::HostTime;
 use tenure_core::wire::client::ServerMessage;
-use tenure_rt::clock::millis;
+use tenure_rt::clock::{self, millis};
 use tenure_rt::select;
 use tenure_rt::sync::{OwnedSemaphorePermit, watch};
+
+/// How long the holder of a lost lock waits for its release. Most losses come from an outage, and
+/// the lock ends anyway.
+const PATIENCE_AFTER_LOSS: Duration = Duration::from_secs(1);
 
 /// A lock that this program holds. Dropping the guard releases it; [`Guard::release`] also waits
 /// for the answer. A re-entrant lock that was taken more than once is free when its last guard is
@@ -243,7 +247,8 @@ impl Guard {
     ///
     /// # Errors
     ///
-    /// No server answered yet. The client releases the lock as soon as one does.
+    /// No server answered in time, which is 1 s if the lock is lost. The client releases the lock as
+    /// soon as one does.
     pub async fn release(self) -> Result<bool, Error> {
         self.give_back(false).await
     }
@@ -259,9 +264,14 @@ impl Guard {
 
     /// Sends a request that gives the grant back.
     pub(crate) async fn end_by(mut self, ask: Ask) -> Result<Answer, Error> {
+        let is_lost = matches!(self.news(), News::Lost(_));
         let asked = self.client.ask(Want::Ask(ask)).await?;
         self.held = false; // before that, dropping the guard releases it
-        asked.end().await?.decided()
+        if !is_lost {
+            return asked.end().await?.decided();
+        }
+        let answer = clock::timeout(PATIENCE_AFTER_LOSS, asked.end()).await;
+        answer.ok_or(Failed::TimedOut { sent: true })??.decided()
     }
 
     /// Gives the lock to the waiting client with this ticket, ahead of the queue, so that no other

@@ -285,9 +285,18 @@ fn describe(leader: &Leader) -> Value {
 fn answer(id: u64, result: Result<Value, Error>) {
     let line = match result {
         Ok(fields) => json!({ "id": id, "ok": fields }),
-        Err(error) => json!({ "id": id, "error": code(&error), "detail": error.to_string() }),
+        Err(error) => json!({ "id": id, "error": code(&error), "detail": detail(&error) }),
     };
     println!("{line}");
+}
+
+/// The message of an error, and the holders that it lists.
+fn detail(error: &Error) -> String {
+    let holders = error.rejection().into_iter().flat_map(|no| &no.by);
+    let names: Vec<_> = holders
+        .map(|by| String::from_utf8_lossy(&by.holder))
+        .collect();
+    format!("{error} {}", names.join(" "))
 }
 
 fn code(error: &Error) -> &'static str {
