@@ -1,0 +1,156 @@
+package tenure
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"unicode/utf8"
+)
+
+// Lock waits for a lock, and renews it until it is released or lost.
+//
+// The context governs only the wait: if it ends, the claim leaves the queue.
+// The lock outlives it, but [Lock.Context] has its values.
+func (c *Client) Lock(ctx context.Context, name string, options ...Option) (*Lock, error) {
+	return c.LockAll(ctx, []string{name}, options...)
+}
+
+// TryLock is like [Client.Lock], but does not wait, unless it has a [Wait].
+// If it does not get the lock, ok is false and err is nil.
+func (c *Client) TryLock(ctx context.Context, name string, options ...Option) (lock *Lock, ok bool, err error) {
+	lock, err = c.Lock(ctx, name, append([]Option{Wait(0)}, options...)...)
+	if errors.Is(err, ErrNotAcquired) {
+		return nil, false, nil
+	}
+	return lock, err == nil, err
+}
+
+// LockAll takes up to 64 locks in one claim: all of them or none. Such claims
+// never deadlock each other. The locks have one fencing token, and end together.
+func (c *Client) LockAll(ctx context.Context, names []string, options ...Option) (*Lock, error) {
+	t, err := newTerms(options)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkNames(names...); err != nil {
+		return nil, err
+	}
+	t.names = slices.Clone(names)
+	path := c.lockPath(names[0])
+	if len(names) > 1 {
+		path = c.root + "/locks"
+		t.moveToParts()
+	}
+	lock, _, err := c.acquire(ctx, path, t)
+	return lock, err
+}
+
+// moveToParts gives each lock of a claim for several its own mode or permits.
+func (t *terms) moveToParts() {
+	own := []string{"mode"}
+	if t.fields["capacity"] != nil { // otherwise the permits are for limits
+		own = append(own, "capacity", "permits")
+	}
+	var parts []map[string]any
+	for _, name := range t.names {
+		part := map[string]any{"lock": name}
+		for _, field := range own {
+			part[field] = t.fields[field]
+		}
+		parts = append(parts, part)
+	}
+	t.fields["all"] = parts
+	for _, field := range own {
+		delete(t.fields, field)
+	}
+}
+
+// WithLock calls work under a lock, and releases the lock when work returns or
+// panics. The context of work ends with ctx, or when the lock is lost. After a
+// loss the error matches [ErrLost], whatever work returned.
+func (c *Client) WithLock(ctx context.Context, name string, work func(context.Context, *Lock) error, options ...Option) (err error) {
+	lock, err := c.Lock(ctx, name, options...)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if ended := lock.Release(ctx); ended != nil && !errors.Is(err, ended) {
+			err = errors.Join(err, ended)
+		}
+	}()
+	both, cancel := context.WithCancelCause(lock.Context())
+	defer cancel(nil)
+	defer context.AfterFunc(ctx, func() { cancel(context.Cause(ctx)) })()
+	if deadline, ok := ctx.Deadline(); ok {
+		var stop context.CancelFunc
+		both, stop = context.WithDeadline(both, deadline)
+		defer stop()
+	}
+	return work(lockContext{both, lock}, lock)
+}
+
+// Adopt takes over a lock by the [Lock.Name] and [Lock.Token] that another
+// process got, and renews it unless it is static. It fails with [ErrLost] if
+// the lock has ended. The other process must no longer rely on the lock.
+func (c *Client) Adopt(ctx context.Context, name, token string) (*Lock, error) {
+	if err := checkNames(name); err != nil {
+		return nil, err
+	}
+	var state struct {
+		grant
+		Held bool
+	}
+	verify := &request{method: "POST", path: c.lockPath(name) + ":verify", token: token}
+	a, err := c.send(ctx, verify, &state)
+	if err != nil {
+		return nil, err
+	}
+	state.Token = token
+	l := newLease(ctx, c, &state.grant, &terms{isStatic: true, names: []string{name}}, a.sent)
+	l.mayHaveDelay = true
+	if !state.Held {
+		return nil, l.lost(errors.New("it had ended before its adoption"))
+	}
+	switch err := l.renew(ctx, c.patience); {
+	case err == nil:
+		l.renews = true
+	case hasCode(err, "not-held"):
+		return nil, l.lost(err)
+	case !hasCode(err, "not-leased"):
+		return nil, err
+	}
+	return l.start()
+}
+
+func checkNames(names ...string) error {
+	if len(names) == 0 {
+		return errors.New("tenure: a claim needs the name of a lock")
+	}
+	for _, name := range names {
+		if name == "" || !utf8.ValidString(name) {
+			return fmt.Errorf("tenure: the name %q must be UTF-8, and not empty", name)
+		}
+	}
+	return nil
+}
+
+// heldKey finds the lease of a lock in its context, and in all derived ones.
+type heldKey struct {
+	client *Client
+	name   string
+}
+
+// checkNesting refuses a wait for a lock that the caller holds itself.
+func (c *Client) checkNesting(ctx context.Context, t *terms) error {
+	if t.wait == 0 {
+		return nil
+	}
+	for _, name := range t.names {
+		l, ok := ctx.Value(heldKey{c, name}).(*lease)
+		if ok && (t.isExclusive || l.isExclusive) && l.check() == nil {
+			return fmt.Errorf("%w: %s is claimed under its own context: pass the lock to the inner call", ErrDeadlock, name)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,142 @@
+package tenure
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"time"
+	"unicode"
+)
+
+// Config configures a [Client]. With the zero value, the client reads the
+// environment, or else talks to the servers of `tenure serve --dev`.
+type Config struct {
+	// URLs are the servers' addresses: URLs, HOST:PORT with either port of a
+	// server, or bare hosts. One without a scheme uses TLS, unless it is on
+	// loopback and CA is empty. Default: TENURE_URLS, else TENURE_ENDPOINTS.
+	URLs []string
+
+	// APIKey is a user's API key, or "@FILE". The file is read for each
+	// request, so the key can be replaced while locks are held.
+	// Default: TENURE_API_KEY.
+	APIKey string
+
+	// CA is the cluster's certificate authority: a file, or its PEM text.
+	// Default: TENURE_CA, else the system's authorities.
+	CA string
+
+	// Zone is the zone of all locks, limits and queues.
+	// Default: TENURE_ZONE, else the zone "default".
+	Zone string
+
+	// IgnoreEnv keeps the client from reading these environment variables.
+	IgnoreEnv bool
+
+	// Holder is the name that others see as the holder of the client's locks.
+	// Default: the host and the process ID.
+	Holder string
+
+	// Patience is how long a request tries to reach a server before it fails
+	// with [ErrUnavailable]. Default: 30 seconds.
+	Patience time.Duration
+
+	// Logger gets lost locks and the servers' warnings at level Warn, and
+	// retries at level Debug. Default: [slog.Default].
+	Logger *slog.Logger
+
+	// Traceparent returns the W3C traceparent of a call's context, or "".
+	// The servers' logs name the request by its trace ID.
+	Traceparent func(context.Context) string
+
+	isNative bool // URLs come from TENURE_ENDPOINTS, which names native ports
+}
+
+func (c Config) withDefaults() Config {
+	env := func(name string) string {
+		if c.IgnoreEnv {
+			return ""
+		}
+		return unquoted(os.Getenv(name))
+	}
+	list := strings.Join(c.URLs, ",")
+	if len(c.URLs) == 0 {
+		c.isNative = env("TENURE_URLS") == "" && env("TENURE_ENDPOINTS") != ""
+		list = cmp.Or(env("TENURE_URLS"), env("TENURE_ENDPOINTS"), developmentServers)
+	}
+	c.URLs = strings.FieldsFunc(list, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+	c.APIKey = cmp.Or(unquoted(c.APIKey), env("TENURE_API_KEY"))
+	c.CA = cmp.Or(c.CA, env("TENURE_CA"))
+	c.Zone = cmp.Or(c.Zone, env("TENURE_ZONE"))
+	c.Patience = cmp.Or(c.Patience, 30*time.Second)
+	c.Logger = cmp.Or(c.Logger, slog.Default())
+	if c.Holder == "" {
+		host, _ := os.Hostname() // without one, the process ID still helps
+		c.Holder = fmt.Sprintf("%.100s:%d", host, os.Getpid())
+	}
+	return c
+}
+
+// unquoted removes the spaces, byte order mark and quotes that editors and
+// environment files leave around a value.
+func unquoted(text string) string {
+	text = strings.TrimSpace(strings.TrimPrefix(text, "\ufeff"))
+	if n := len(text); n >= 2 && text[0] == text[n-1] && (text[0] == '"' || text[0] == '\'') {
+		return text[1 : n-1]
+	}
+	return text
+}
+
+func newTLSConfig(ca string) (*tls.Config, error) {
+	config := &tls.Config{ClientSessionCache: tls.NewLRUClientSessionCache(0)}
+	if ca == "" {
+		return config, nil
+	}
+	pem := []byte(ca)
+	if !strings.Contains(ca, "-----BEGIN") {
+		var err error
+		if pem, err = os.ReadFile(ca); err != nil {
+			return nil, fmt.Errorf("reading the CA: %w", err)
+		}
+	}
+	config.RootCAs = x509.NewCertPool()
+	if !config.RootCAs.AppendCertsFromPEM(pem) {
+		return nil, errors.New("the CA holds no PEM certificate: a server has it at /ca.crt")
+	}
+	return config, nil
+}
+
+// A server ignores credentials of another form, and on loopback it then allows
+// everything.
+var apiKeyForm = regexp.MustCompile(`^tnr_\w+$`)
+
+// newAPIKey returns a function that gives the current API key, or "".
+func newAPIKey(given string) (func() string, error) {
+	var last atomic.Value
+	read := func() error {
+		key := given
+		if file, ok := strings.CutPrefix(given, "@"); ok {
+			text, err := os.ReadFile(file)
+			if err != nil {
+				return fmt.Errorf("reading the API key: %w", err)
+			}
+			key = unquoted(string(text))
+		}
+		if given != "" && !apiKeyForm.MatchString(key) {
+			return errors.New("the API key is not one of Tenure's, which begin with tnr_")
+		}
+		last.Store(key)
+		return nil
+	}
+	return func() string {
+		_ = read() // while the file is being replaced, the last key serves
+		return last.Load().(string)
+	}, read()
+}

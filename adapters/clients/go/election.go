@@ -1,0 +1,77 @@
+package tenure
+
+import (
+	"context"
+	"iter"
+)
+
+// A Leadership is the lock of an election's leader. Lead under its
+// [Lock.Context].
+type Leadership struct {
+	*Lock
+}
+
+// A Leader is the leader of an election, as others see it.
+type Leader struct {
+	Holder string
+	Fence  uint64
+	Value  string // what this leader has published, or "" until it has
+}
+
+// Campaign waits until this client leads an election, and then publishes a
+// value, such as its address.
+func (c *Client) Campaign(ctx context.Context, name, value string, options ...Option) (*Leadership, error) {
+	lock, err := c.Lock(ctx, name, options...)
+	if err != nil {
+		return nil, err
+	}
+	l := &Leadership{lock}
+	if err := l.Proclaim(ctx, value); err != nil {
+		c.cleanUp(ctx, l.Resign)
+		return nil, err
+	}
+	return l, nil
+}
+
+// Proclaim publishes another value, of at most 4 KiB.
+func (l *Leadership) Proclaim(ctx context.Context, value string) error {
+	if err := l.Err(); err != nil {
+		return err
+	}
+	r := l.lease.request("POST", ":write")
+	r.key, r.body = l.lease.client.newKey(), map[string]string{"value": value}
+	if _, err := l.lease.client.send(ctx, r, nil); hasCode(err, "not-held") {
+		l.lease.lose(err)
+	} else if err != nil {
+		return err
+	}
+	return l.Err()
+}
+
+// Resign gives up the lead. It is the same as [Lock.Release].
+func (l *Leadership) Resign(ctx context.Context) error {
+	return l.Release(ctx)
+}
+
+// Leader returns the leader of an election, or nil if there is none.
+func (c *Client) Leader(ctx context.Context, name string) (*Leader, error) {
+	state, err := c.Inspect(ctx, name)
+	return leaderOf(state), err
+}
+
+// Observe yields the leader of an election or nil, and then each change of the
+// leader or its value. It ends like [Client.Watch].
+func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[*Leader, error] {
+	return watch(ctx, c, name, leaderOf)
+}
+
+func leaderOf(s State) *Leader {
+	if !s.Locked() {
+		return nil
+	}
+	leader := &Leader{Holder: s.Holders[0].Name, Fence: s.Holders[0].Fence}
+	if s.writer == leader.Fence {
+		leader.Value = s.Value
+	}
+	return leader
+}

@@ -1,0 +1,89 @@
+package tenure
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"reflect"
+	"time"
+)
+
+// pollTime is how long a watch waits for events. It then reads the lock again,
+// since its server may be cut off.
+const pollTime = 5 * time.Second
+
+// A State describes a lock at one moment. It does not prove that the program
+// holds the lock: only [Lock.Err] does.
+type State struct {
+	Holders []Holder
+	Waiting int    // the number of claims in its queue
+	Value   string // the text that was last written on it
+
+	writer uint64 // the fencing token of the holder that wrote the value
+}
+
+// A Holder is a client that has a lock.
+type Holder struct {
+	Name    string `json:"holder"`
+	Fence   uint64 `json:"fence"`
+	Mode    string `json:"mode"`    // such as "exclusive" or "shared"
+	Permits int    `json:"permits"` // of a semaphore
+}
+
+// Locked reports whether any client holds the lock.
+func (s State) Locked() bool { return len(s.Holders) > 0 }
+
+// Inspect returns the state of a lock.
+func (c *Client) Inspect(ctx context.Context, name string) (State, error) {
+	state, _, err := c.inspect(ctx, name)
+	return state, err
+}
+
+// Watch yields the state of a lock, and then each change. It may skip a brief
+// state. It ends after it has yielded an error, such as that of ctx.
+func (c *Client) Watch(ctx context.Context, name string) iter.Seq2[State, error] {
+	return watch(ctx, c, name, func(s State) State { return s })
+}
+
+func (c *Client) inspect(ctx context.Context, name string) (_ State, index uint64, _ error) {
+	if err := checkNames(name); err != nil {
+		return State{}, 0, err
+	}
+	var body struct {
+		Holders []Holder
+		Waiting int
+		Written struct {
+			Value string
+			Fence uint64
+		}
+	}
+	a, err := c.send(ctx, &request{method: "GET", path: c.lockPath(name)}, &body)
+	if err != nil {
+		return State{}, 0, err
+	}
+	return State{body.Holders, body.Waiting, body.Written.Value, body.Written.Fence}, a.index, nil
+}
+
+// watch yields a view of a lock's state whenever that view changes.
+func watch[T any](ctx context.Context, c *Client, name string, view func(State) T) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		var last, none T
+		for isFirst := true; ; isFirst = false {
+			state, index, err := c.inspect(ctx, name)
+			if err != nil {
+				yield(none, err)
+				return
+			}
+			next := view(state)
+			if (isFirst || !reflect.DeepEqual(next, last)) && !yield(next, nil) {
+				return
+			}
+			last = next
+			path := fmt.Sprintf("%s/events?lock=%s&since=%d&wait=%s", c.root, escape(name), index, millis(pollTime))
+			if _, err := c.send(ctx, &request{method: "GET", path: path, poll: pollTime}, nil); err != nil {
+				yield(none, err)
+				return
+			}
+		}
+	}
+}

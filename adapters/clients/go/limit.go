@@ -1,0 +1,45 @@
+package tenure
+
+import (
+	"context"
+	"math"
+	"strconv"
+	"strings"
+)
+
+// Unlimited removes the bound in [Client.SetLimit] and [Attempts].
+const Unlimited = math.MaxInt
+
+// Admit waits for permits of all limits that apply to a job with these pairs.
+// It holds them like a lock. To take a lock as well, use the option [Limits].
+func (c *Client) Admit(ctx context.Context, pairs Pairs, options ...Option) (*Lock, error) {
+	t, err := newTerms(append([]Option{Limits(pairs)}, options...))
+	if err != nil {
+		return nil, err
+	}
+	lock, _, err := c.acquire(ctx, c.root+"/locks", t)
+	return lock, err
+}
+
+// SetLimit adds a limit, or changes its maximum. The group names the pairs that
+// it applies to: `user, kind="build"` allows max builds at once for each user.
+// The name of an override is "LIMIT/OVERRIDE".
+func (c *Client) SetLimit(ctx context.Context, name, group string, max int) error {
+	return c.Request(ctx, "PUT", c.limitPath(name), map[string]string{"group": group, "max": count(max)}, nil)
+}
+
+// RemoveLimit removes a limit or an override.
+func (c *Client) RemoveLimit(ctx context.Context, name string) error {
+	return c.Request(ctx, "DELETE", c.limitPath(name), nil, nil)
+}
+
+func (c *Client) limitPath(name string) string {
+	return c.root + "/limits/" + strings.Replace(escape(name), "%2F", "/overrides/", 1)
+}
+
+func count(n int) string {
+	if n == Unlimited {
+		return "none"
+	}
+	return strconv.Itoa(n)
+}

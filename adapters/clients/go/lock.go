@@ -1,0 +1,74 @@
+package tenure
+
+import "context"
+
+// A Lock is held by this program. It is safe for concurrent use.
+//
+// The client renews it until it is released or the client is closed. If the
+// garbage collector finds a Lock that was not released, the client logs a warning.
+type Lock struct {
+	lease *lease
+
+	turn    chan struct{}    // full while a call ends the lock
+	endings map[verb]*ending // the calls so far; guarded by turn
+}
+
+// Name returns the name of the lock. Of several locks it is the one that sorts
+// first.
+func (l *Lock) Name() string { return l.lease.name }
+
+// Fence returns the fencing token, which is greater than all earlier ones.
+// Send it with each write, so that your storage can refuse a former holder.
+func (l *Lock) Fence() uint64 { return l.lease.fence }
+
+// Token returns the secret that renews and releases the lock.
+// See [Client.Adopt].
+func (l *Lock) Token() string { return l.lease.token }
+
+// Context returns a context that ends when the lock is released, or shortly
+// before another client can have it: by a quarter of the ttl, at most 4 seconds.
+// Its [context.Cause] is then that of [Lock.Err].
+//
+// Its methods Err and Done read the clock, so they are correct even just after
+// the process was paused or the machine suspended. A context that is derived
+// from it follows within a second.
+func (l *Lock) Context() context.Context { return lockContext{l.lease.ctx, l} }
+
+// Err returns nil while the program may rely on the lock. After that it
+// returns an error that matches [ErrLost] or [ErrReleased]. A loss is final.
+func (l *Lock) Err() error { return l.lease.check() }
+
+// Revoked reports whether an operator wants the lock back. The context ends
+// before the operator's deadline.
+func (l *Lock) Revoked() bool {
+	l.lease.mu.Lock()
+	defer l.lease.mu.Unlock()
+	return l.lease.isRevoked
+}
+
+// Release ends the context and the renewals, and frees the lock. Call it when
+// the work has stopped.
+//
+// It fails with [ErrLost] if the lock was lost before, and then returns within
+// about a second. After [ErrUnavailable] it can be called again; otherwise the
+// lock ends with its ttl. If ctx has ended already, Release still tries for a
+// second, so it can be deferred with any context.
+func (l *Lock) Release(ctx context.Context) error {
+	return l.end(ctx, release, nil, release)
+}
+
+// A lockContext keeps its lock reachable, and looks at the clock when asked.
+type lockContext struct {
+	context.Context
+	lock *Lock
+}
+
+func (c lockContext) Done() <-chan struct{} {
+	c.lock.lease.check()
+	return c.Context.Done()
+}
+
+func (c lockContext) Err() error {
+	c.lock.lease.check()
+	return c.Context.Err()
+}

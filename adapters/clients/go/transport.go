@@ -1,0 +1,193 @@
+package tenure
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// forever is longer than any program runs, and can still be added to a time.
+	forever = 100 * 365 * 24 * time.Hour
+	// cleanupWait is how long a program waits for a cleanup, which then goes on
+	// in the background for up to cleanupPatience.
+	cleanupWait     = time.Second
+	cleanupPatience = time.Minute
+	maxWarnings     = 1000
+)
+
+// A transport has what all requests of a client share.
+type transport struct {
+	servers     []*server
+	apiKey      func() string
+	patience    time.Duration
+	log         *slog.Logger
+	traceparent func(context.Context) string
+	now         func() time.Duration // all times in this package are of this clock
+	life        context.Context      // ends when the client is closed
+	endLife     context.CancelFunc
+
+	preferred atomic.Int64  // the server that answered last
+	index     atomic.Uint64 // the Lock-Index of the last answer
+	latency   atomic.Int64  // how long the last answered attempt took
+
+	mu     sync.Mutex
+	warned map[string]bool
+}
+
+// A request is what all its attempts have in common.
+type request struct {
+	method, path  string
+	body          any
+	token         string
+	key           key
+	claim         *claim        // not nil for a claim, which then has the body
+	patience      time.Duration // if not the client's
+	timeout       time.Duration // the first timeout, if it is shorter than usual
+	poll          time.Duration // how long a server may hold a long poll
+	acceptsTicket bool          // 202 is an answer
+	isCleanup     bool          // it goes on after the client is closed
+
+	wasSent atomic.Bool // a server may have received an attempt
+}
+
+// A key is an Idempotency-Key, with which a change takes effect once.
+type key struct {
+	text    string
+	created time.Duration
+}
+
+func newTransport(config Config) (*transport, error) {
+	if len(config.URLs) == 0 {
+		return nil, errors.New("the list of URLs names no server")
+	}
+	if config.Patience < 0 {
+		return nil, errors.New("the patience must not be negative")
+	}
+	tlsConfig, err := newTLSConfig(config.CA)
+	if err != nil {
+		return nil, err
+	}
+	t := &transport{
+		patience:    min(config.Patience, forever),
+		log:         config.Logger,
+		traceparent: config.Traceparent,
+		now:         uptime,
+		warned:      map[string]bool{},
+	}
+	if t.apiKey, err = newAPIKey(config.APIKey); err != nil {
+		return nil, err
+	}
+	for _, text := range config.URLs {
+		a, err := parseAddress(text, config.CA != "", config.isNative)
+		if err != nil {
+			return nil, err
+		}
+		t.servers = append(t.servers, newServer(a, tlsConfig))
+	}
+	t.life, t.endLife = context.WithCancel(context.Background())
+	return t, nil
+}
+
+func (t *transport) close() {
+	t.endLife()
+	for _, s := range t.servers {
+		s.close()
+	}
+}
+
+func (t *transport) newKey() key {
+	return key{rand.Text(), t.now()}
+}
+
+// header returns the header fields that all requests have.
+func (t *transport) header() http.Header {
+	header := http.Header{}
+	if key := t.apiKey(); key != "" {
+		header.Set("Authorization", "Bearer "+key)
+	}
+	return header
+}
+
+// noteIndex remembers and returns the Lock-Index of a response, or returns 0.
+func (t *transport) noteIndex(res *response) uint64 {
+	index, err := strconv.ParseUint(res.header.Get("Lock-Index"), 10, 64)
+	if err != nil {
+		return 0
+	}
+	t.index.Store(index)
+	return index
+}
+
+// send repeats a request until a server knows its outcome, and decodes the
+// answer into result, unless that is nil.
+func (t *transport) send(ctx context.Context, r *request, result any) (*answer, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil) // closes the attempts that are still open
+	if !r.isCleanup {
+		if t.life.Err() != nil {
+			return nil, ErrClosed
+		}
+		defer context.AfterFunc(t.life, func() { cancel(ErrClosed) })()
+	}
+	a, err := newCall(t, r).run(ctx)
+	if err != nil || result == nil {
+		return a, err
+	}
+	if err := json.Unmarshal(a.body, result); err != nil {
+		return nil, fmt.Errorf("tenure: decoding the answer: %w", err)
+	}
+	return a, nil
+}
+
+// cleanUp runs a task that must not depend on the caller's context. It waits
+// for it briefly, so that a program that is about to exit leaves nothing behind.
+func (t *transport) cleanUp(ctx context.Context, task func(context.Context) error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupPatience)
+	go func() {
+		defer cancel()
+		if err := task(ctx); err != nil {
+			t.log.DebugContext(ctx, "tenure: cleanup ended", "error", err)
+		}
+	}()
+	sleep(ctx, cleanupWait)
+}
+
+// warn logs a server's warning, unless it has done so before.
+func (t *transport) warn(ctx context.Context, warning string) {
+	t.mu.Lock()
+	isNew := !t.warned[warning]
+	if isNew && len(t.warned) == maxWarnings {
+		clear(t.warned)
+	}
+	t.warned[warning] = true
+	t.mu.Unlock()
+	if isNew {
+		t.log.WarnContext(ctx, "tenure: the server warns", "warning", warning)
+	}
+}
+
+// sleep returns after d, or when ctx ends.
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}
+
+// millis writes a duration for a server. It rounds up, so that only 0 is "0ms".
+func millis(d time.Duration) string {
+	return fmt.Sprintf("%dms", (min(d, forever)+time.Millisecond-1)/time.Millisecond)
+}
+
+func fromMillis(ms int64) time.Duration {
+	return time.Duration(ms) * time.Millisecond
+}

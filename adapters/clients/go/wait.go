@@ -1,0 +1,94 @@
+package tenure
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+const (
+	checkInterval = 2 * time.Second
+	firstConnAge  = 5 * time.Second
+	maxConnAge    = 20 * time.Second
+)
+
+// errReplace asks for another attempt at the same server, on a new connection.
+var errReplace = errors.New("the connection is old")
+
+// await is the attempt of a claim that may wait. A healthy server is silent
+// then, so checks of the server take the place of a timeout. A proxy may also
+// lose the connection without closing it, so that is replaced now and then.
+func (c *call) await(ctx context.Context, s *server, e exchange) (res *response, err error) {
+	outcomes, hangUp := c.open(ctx, s, e)
+	defer func() {
+		if err == errReplace {
+			c.closeOld = hangUp
+		} else {
+			hangUp()
+		}
+	}()
+	replace := time.After(c.connAge)
+	interval := min(checkInterval, c.patience/2)
+	healthy := c.t.now()
+	var check *probe
+	for {
+		wake, checked := c.deadline, (<-chan struct{})(nil)
+		if check == nil {
+			wake = min(wake, healthy+interval)
+		} else {
+			checked = check.done
+		}
+		select {
+		case o := <-outcomes:
+			return o.res, o.err
+		case <-replace:
+			if check == nil {
+				c.connAge = min(2*c.connAge, maxConnAge)
+				return nil, errReplace
+			}
+			replace = time.After(c.firstTimeout() / 10) // the check may show that the server is at fault
+			continue
+		case <-checked:
+			if check.err != nil {
+				return nil, check.err
+			}
+			check = nil
+		case <-time.After(wake - c.t.now()):
+		}
+		if answered := time.Duration(s.answered.Load()); answered > healthy {
+			healthy = answered
+			c.deadline = max(c.deadline, min(healthy, c.r.claim.until)+c.patience)
+		}
+		if now := c.t.now(); now >= c.deadline {
+			return nil, errTimeout
+		} else if check == nil && now >= healthy+interval {
+			check = c.t.check(s, c.firstTimeout())
+		}
+	}
+}
+
+type outcome struct {
+	res *response
+	err error
+}
+
+// open sends the claim in the background. The connection that it replaces is
+// closed only afterwards: other claims may pass one that has no connection.
+func (c *call) open(ctx context.Context, s *server, e exchange) (_ <-chan outcome, hangUp func()) {
+	closeOld := c.closeOld
+	c.closeOld, e.needsNewConn = nil, closeOld != nil
+	if closeOld == nil {
+		closeOld = func() {}
+	}
+	onSent := e.onSent
+	e.onSent = func() { onSent(); closeOld() }
+	ctx, cancel := context.WithCancel(ctx)
+	outcomes, ended := make(chan outcome, 1), make(chan struct{})
+	go func() {
+		defer close(ended)
+		defer closeOld()
+		res, err := s.roundTrip(ctx, e)
+		outcomes <- outcome{res, err}
+	}()
+	return outcomes, func() { cancel(); <-ended }
+}

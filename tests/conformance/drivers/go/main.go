@@ -1,0 +1,90 @@
+// Drives the Go client for the conformance suite, by the protocol of ../../README.md.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"log"
+	"os"
+	"sync"
+
+	tenure "tenure.invalid/tenure.git/adapters/clients/go"
+)
+
+type object = map[string]any
+
+type request struct {
+	ID, Client, Handle, Request int
+	Op                          string
+
+	URLs     []string
+	APIKey   string `json:"api_key"`
+	CA, Zone string
+	Patience int64 `json:"patience_ms"`
+
+	Name, Limits      string
+	Names             []string
+	TTL               int64  `json:"ttl_ms"`
+	Wait              *int64 `json:"wait_ms"`
+	Shared            bool
+	Renew             *bool
+	Permits, Capacity int
+
+	Queue, Data, Channel, Value, Group string
+	Max                                int
+	Block                              int64 `json:"block_ms"`
+}
+
+// objects has the clients and handles, and cancels has a function for each
+// request. Both are by the ID of the request.
+var objects, cancels sync.Map
+
+func find[T any](in *sync.Map, id int) T {
+	found, _ := in.Load(id)
+	value, _ := found.(T)
+	return value
+}
+
+// say writes one line with one call, which Go does not interleave with others.
+func say(line object) {
+	if err := json.NewEncoder(os.Stdout).Encode(line); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func codeOf(err error) string {
+	var refusal *tenure.Error
+	switch {
+	case errors.Is(err, tenure.ErrLost):
+		return "lost"
+	case errors.Is(err, tenure.ErrUnavailable):
+		return "unavailable"
+	case errors.Is(err, context.Canceled):
+		return "cancelled"
+	case errors.As(err, &refusal):
+		return refusal.Code
+	}
+	return "invalid"
+}
+
+func main() {
+	for input := json.NewDecoder(os.Stdin); ; {
+		var r request
+		if err := input.Decode(&r); err == io.EOF {
+			return
+		} else if err != nil {
+			log.Fatal(err)
+		}
+		ctx, cancel := context.WithCancel(context.Background())
+		cancels.Store(r.ID, cancel)
+		go func() {
+			if ok, err := serve(ctx, r); err != nil {
+				say(object{"id": r.ID, "error": codeOf(err), "detail": err.Error()})
+			} else {
+				say(object{"id": r.ID, "ok": ok})
+			}
+		}()
+	}
+}

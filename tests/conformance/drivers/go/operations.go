@@ -1,0 +1,146 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"log/slog"
+	"regexp"
+	"strconv"
+	"time"
+
+	tenure "tenure.invalid/tenure.git/adapters/clients/go"
+)
+
+func serve(ctx context.Context, r request) (object, error) {
+	c, h := find[*tenure.Client](&objects, r.Client), find[*handle](&objects, r.Handle)
+	switch r.Op {
+	case "connect":
+		c, err := tenure.New(tenure.Config{
+			URLs: r.URLs, APIKey: r.APIKey, CA: r.CA, Zone: r.Zone, Patience: millis(r.Patience),
+			Logger: slog.New(slog.DiscardHandler),
+		})
+		objects.Store(r.ID, c)
+		return object{}, err
+	case "lock", "take", "campaign":
+		return claim(ctx, c, r)
+	case "cancel":
+		find[context.CancelFunc](&cancels, r.Request)()
+		return object{}, nil
+	case "check":
+		time.Sleep(millis(r.Block))
+		at := monotonic()
+		return object{"at": at, "held": h.lock.Err() == nil}, nil
+	case "release":
+		return object{}, h.lock.Release(ctx)
+	case "done":
+		return object{}, h.item.Done(ctx)
+	case "fail":
+		return object{}, h.item.Fail(ctx, nil)
+	case "resign":
+		return object{}, h.lead.Resign(ctx)
+	case "proclaim":
+		return object{}, h.lead.Proclaim(ctx, r.Value)
+	case "push":
+		id, err := c.Push(ctx, r.Queue, []byte(r.Data), tenure.Channel(pairs(r.Channel)))
+		return object{"item": id}, err
+	case "set_limit":
+		return object{}, c.SetLimit(ctx, r.Name, r.Group, r.Max)
+	case "remove_limit":
+		return object{}, c.RemoveLimit(ctx, r.Name)
+	case "leader":
+		leader, err := c.Leader(ctx, r.Name)
+		return object{"leader": describe(leader)}, err
+	case "observe":
+		go observe(ctx, c, r)
+		return object{}, nil
+	}
+	return nil, fmt.Errorf("there is no operation %q", r.Op)
+}
+
+func claim(ctx context.Context, c *tenure.Client, r request) (ok object, err error) {
+	h, ok := new(handle), object{}
+	switch {
+	case r.Op == "take":
+		if h.item, err = c.Take(ctx, r.Queue, options(r)...); err == nil {
+			h.lock = h.item.Lock
+			ok = object{"item": h.item.ID, "data": string(h.item.Data), "attempt": h.item.Attempt}
+		}
+	case r.Op == "campaign":
+		if h.lead, err = c.Campaign(ctx, r.Name, r.Value, options(r)...); err == nil {
+			h.lock = h.lead.Lock
+		}
+	case r.Names != nil:
+		h.lock, err = c.LockAll(ctx, r.Names, options(r)...)
+	case r.Name != "":
+		h.lock, err = c.Lock(ctx, r.Name, options(r)...)
+	default:
+		h.lock, err = c.Admit(ctx, pairs(r.Limits), options(r)...)
+	}
+	if err != nil {
+		return nil, err
+	}
+	objects.Store(r.ID, h)
+	go h.work(r.ID)
+	ok["fence"] = strconv.FormatUint(h.lock.Fence(), 10)
+	return ok, nil
+}
+
+func options(r request) []tenure.Option {
+	all := []tenure.Option{tenure.TTL(millis(r.TTL))}
+	if r.Wait != nil {
+		all = append(all, tenure.Wait(millis(*r.Wait)))
+	}
+	if r.Shared {
+		all = append(all, tenure.Shared())
+	}
+	if r.Renew != nil && !*r.Renew {
+		all = append(all, tenure.NoRenew())
+	}
+	if r.Permits != 0 {
+		all = append(all, tenure.Permits(r.Permits))
+	}
+	if r.Capacity != 0 {
+		all = append(all, tenure.Capacity(r.Capacity))
+	}
+	if r.Limits != "" {
+		all = append(all, tenure.Limits(pairs(r.Limits)))
+	}
+	return all
+}
+
+func observe(ctx context.Context, c *tenure.Client, r request) {
+	for leader, err := range c.Observe(ctx, r.Name) {
+		if err != nil {
+			log.Printf("the observer %d has ended: %v", r.ID, err)
+			return
+		}
+		say(object{"event": "leader", "handle": r.ID, "leader": describe(leader)})
+	}
+}
+
+func describe(leader *tenure.Leader) object {
+	if leader == nil {
+		return nil
+	}
+	described := object{"fence": strconv.FormatUint(leader.Fence, 10), "value": nil}
+	if leader.Value != "" {
+		described["value"] = leader.Value
+	}
+	return described
+}
+
+var pair = regexp.MustCompile(`(\w+)="([^"]*)"`)
+
+// pairs reads the simple pairs that the cases write.
+func pairs(text string) tenure.Pairs {
+	found := tenure.Pairs{}
+	for _, match := range pair.FindAllStringSubmatch(text, -1) {
+		found[match[1]] = match[2]
+	}
+	return found
+}
+
+func millis(ms int64) time.Duration {
+	return time.Duration(ms) * time.Millisecond
+}
