@@ -20,7 +20,7 @@ func (c *Client) Lock(ctx context.Context, name string, options ...Option) (*Loc
 // If it does not get the lock, ok is false and err is nil.
 func (c *Client) TryLock(ctx context.Context, name string, options ...Option) (lock *Lock, ok bool, err error) {
 	lock, err = c.Lock(ctx, name, append([]Option{Wait(0)}, options...)...)
-	if errors.Is(err, ErrNotAcquired) {
+	if refusal, ok := err.(*Error); ok && refusal.Is(ErrNotAcquired) {
 		return nil, false, nil
 	}
 	return lock, err == nil, err
@@ -81,7 +81,11 @@ func (c *Client) WithLock(ctx context.Context, name string, work func(context.Co
 	}()
 	both, cancel := context.WithCancelCause(lock.Context())
 	defer cancel(nil)
-	defer context.AfterFunc(ctx, func() { cancel(context.Cause(ctx)) })()
+	defer context.AfterFunc(ctx, func() {
+		if ctx.Err() == context.Canceled { // a deadline has its own error
+			cancel(context.Cause(ctx))
+		}
+	})()
 	if deadline, ok := ctx.Deadline(); ok {
 		var stop context.CancelFunc
 		both, stop = context.WithDeadline(both, deadline)

@@ -68,6 +68,9 @@ func (c *Client) acquire(ctx context.Context, path string, t *terms) (*Lock, *gr
 		if _, isRefusal := err.(*Error); r.wasSent.Load() && (!isRefusal || g != nil) {
 			c.cleanUp(ctx, func(ctx context.Context) error { return c.withdraw(ctx, r) })
 		}
+		if ctx.Err() != nil {
+			return nil, nil, contextError(ctx)
+		}
 		// The grant ended before the client could use it.
 		isMissed := hasCode(err, "over", "not-held") || errors.Is(err, ErrLost)
 		isLongWait := cl.until < end && hasCode(err, "wait-timeout", "no-item")

@@ -24,6 +24,10 @@ type ending struct {
 	err          error
 }
 
+func (e *ending) hasSucceeded() bool {
+	return e != nil && e.isDecided && e.err == nil
+}
+
 // end gives the lock back by v. If it is lost, the verb afterLoss gives back
 // what may be left of it.
 func (l *Lock) end(ctx context.Context, v verb, body any, afterLoss verb) error {
@@ -43,8 +47,12 @@ func (l *Lock) end(ctx context.Context, v verb, body any, afterLoss verb) error 
 	switch {
 	case e != nil && e.isDecided:
 		return e.err
+	case v == release && (l.endings[done].hasSucceeded() || l.endings[fail].hasSucceeded()):
+		return nil // these have released the lock
 	case v == done && (l.endings[release] != nil || l.endings[fail] != nil):
 		return fmt.Errorf("%w: an item cannot be done after Release or Fail", ErrReleased)
+	case v == fail && l.endings[done].hasSucceeded():
+		return fmt.Errorf("%w: the item is done", ErrReleased)
 	case e == nil:
 		e = &ending{key: c.newKey(), body: body, mayHaveEnded: len(l.endings) > 0}
 		l.endings[v] = e

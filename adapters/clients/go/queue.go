@@ -32,7 +32,12 @@ type PushOption func(fields map[string]any)
 
 // Channel puts the item into the channel with these pairs. Workers get the
 // items of one channel in order, and one at a time.
-func Channel(pairs Pairs) PushOption { return pushField("channel", pairs.object()) }
+func Channel(pairs Pairs) PushOption {
+	if len(pairs) == 0 {
+		return pushField("channel", nil)
+	}
+	return pushField("channel", pairs.object())
+}
 
 // Replace updates the last item of the channel, unless a worker has it.
 func Replace() PushOption { return pushField("replace", true) }

@@ -78,6 +78,7 @@ func (c *call) run(ctx context.Context) (*answer, error) {
 		c.t.log.DebugContext(ctx, "tenure: attempt failed",
 			"server", c.t.servers[at].String(), "method", c.r.method, "path", c.r.path, "error", err)
 		c.failures[at] = err
+		c.t.preferred.CompareAndSwap(int64(at), int64((at+1)%count)) // in case the patience ends here
 		if c.allFailed(isPermanent) {
 			return nil, c.unavailable()
 		}

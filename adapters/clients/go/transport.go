@@ -35,7 +35,7 @@ type transport struct {
 	life        context.Context      // ends when the client is closed
 	endLife     context.CancelFunc
 
-	preferred atomic.Int64  // the server that answered last
+	preferred atomic.Int64  // the server that answered last, unless it has failed since
 	index     atomic.Uint64 // the Lock-Index of the last answer
 	latency   atomic.Int64  // how long the last answered attempt took
 

@@ -1,0 +1,14 @@
+package tenure
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// Suspendable returns a function that advances the client's clock but no timer,
+// as a suspend of the machine does.
+func Suspendable(c *Client) (suspend func(time.Duration)) {
+	var slept atomic.Int64
+	c.now = func() time.Duration { return uptime() + time.Duration(slept.Load()) }
+	return func(d time.Duration) { slept.Add(int64(d)) }
+}

@@ -1,0 +1,225 @@
+package tenure_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	tenure "tenure.invalid/tenure.git/adapters/clients/go"
+)
+
+func forceUnlock(t *testing.T, lock *tenure.Lock) {
+	body := map[string]any{"fence": lock.Fence(), "hard": true, "reason": "test"}
+	expect(t, c.Request(ctx, "POST", "/v1/locks/"+url.PathEscape(lock.Name())+":force-unlock", body, nil), nil)
+}
+
+func TestALockOutlivesTheContextOfItsClaim(t *testing.T) {
+	type key struct{}
+	short, cancel := context.WithCancel(context.WithValue(ctx, key{}, 7))
+	lock := must(c.Lock(short, t.Name()))
+	cancel()
+	expect(t, lock.Context().Err(), nil)
+	equal(t, lock.Context().Value(key{}), any(7))
+	expect(t, lock.Release(short), nil)
+	expect(t, context.Cause(lock.Context()), tenure.ErrReleased)
+	equal(t, must(c.Inspect(ctx, t.Name())).Locked(), false)
+}
+
+func TestASuspendEndsTheContext(t *testing.T) {
+	t.Parallel()
+	for name, notice := range map[string]func(own, derived context.Context){
+		"Err":     func(own, _ context.Context) { expect(t, own.Err(), context.Canceled) },
+		"Done":    func(own, _ context.Context) { own.Done() },
+		"derived": func(_, derived context.Context) { <-derived.Done() },
+	} {
+		client := server.Client(t)
+		suspend := tenure.Suspendable(client)
+		lock := must(client.Lock(ctx, t.Name()+name, tenure.TTL(time.Hour)))
+		derived, cancel := context.WithTimeout(lock.Context(), time.Minute)
+		suspend(time.Hour - 7*time.Second) // the margin is 4 s, and the drift 3.6 s
+		notice(lock.Context(), derived)
+		expect(t, context.Cause(derived), tenure.ErrLost)
+		cancel()
+	}
+}
+
+func TestALostLockIsReleasedUnlessItHasALockDelay(t *testing.T) {
+	for _, delay := range []time.Duration{0, time.Minute} {
+		client, name := server.Client(t), fmt.Sprint(t.Name(), delay)
+		suspend := tenure.Suspendable(client)
+		lock := must(client.Lock(ctx, name, tenure.LockDelay(delay)))
+		suspend(time.Minute)
+		expect(t, lock.Release(ctx), tenure.ErrLost)
+		awaitState(t, name, func(s tenure.State) bool { return s.Locked() == (delay > 0) })
+	}
+}
+
+func TestALockDelayKeepsOthersOut(t *testing.T) {
+	lock := must(c.Lock(ctx, t.Name(), tenure.LockDelay(time.Minute)))
+	forceUnlock(t, lock)
+	expect(t, lock.Release(ctx), tenure.ErrLost)
+	_, err := c.Lock(ctx, t.Name(), tenure.Wait(0))
+	expect(t, err, tenure.ErrNotAcquired)
+}
+
+func TestALockWithoutRenewalsSurvivesALongWait(t *testing.T) {
+	first, client := must(c.Lock(ctx, t.Name())), server.Client(t)
+	suspend := tenure.Suspendable(client)
+	go func() {
+		awaitState(t, t.Name(), func(s tenure.State) bool { return s.Waiting == 1 })
+		suspend(15 * time.Second)
+		first.Release(ctx)
+	}()
+	lock := must(client.Lock(ctx, t.Name(), tenure.NoRenew()))
+	suspend(15 * time.Second)
+	expect(t, lock.Err(), nil)
+}
+
+func TestAdoption(t *testing.T) {
+	for name, option := range map[string]tenure.Option{"static": tenure.Static(), "lease": tenure.TTL(time.Hour)} {
+		old, heir := server.Client(t), server.Client(t)
+		suspend := tenure.Suspendable(heir)
+		first := must(old.Lock(ctx, t.Name()+name, option))
+		old.Close()
+		expect(t, first.Err(), tenure.ErrLost)
+		lock := must(heir.Adopt(ctx, first.Name(), first.Token()))
+		equal(t, lock.Fence(), first.Fence())
+		suspend(48 * time.Hour)
+		equal(t, lock.Err() == nil, name == "static")
+		forceUnlock(t, lock)
+		_, err := heir.Adopt(ctx, first.Name(), first.Token())
+		expect(t, err, tenure.ErrLost)
+	}
+}
+
+func TestAnAdoptedLeaseIsRenewed(t *testing.T) {
+	m := newMock(t, ok(`{"lock":"a","fence":1,"held":true}`), ok(`{"ttl_ms":60000}`), ok(`{"ttl_ms":60000}`))
+	client := newClient(t, tenure.Config{URLs: []string{m.URL}})
+	suspend := tenure.Suspendable(client)
+	t.Parallel()
+	lock := must(client.Adopt(ctx, "a", "1.0"))
+	suspend(30 * time.Second)
+	for _, method := range []string{"POST", "PATCH", "PATCH"} {
+		equal(t, (<-m.requests).Method, method)
+	}
+	expect(t, lock.Err(), nil)
+}
+
+func TestAWaitUnderTheLocksOwnContextIsRefused(t *testing.T) {
+	lock := must(c.LockAll(ctx, []string{t.Name() + "1", t.Name() + "2"}, tenure.Shared()))
+	defer lock.Release(ctx)
+	inner := must(c.Lock(lock.Context(), t.Name()+"1", tenure.Shared()))
+	defer inner.Release(ctx)
+	_, err := c.Lock(inner.Context(), t.Name()+"2", tenure.Wait(time.Second))
+	expect(t, err, tenure.ErrDeadlock)
+}
+
+func TestTheCauseOfAContextIsNotTheOutcomeOfTheClaim(t *testing.T) {
+	for _, cause := range []error{tenure.ErrLost, &tenure.Error{Code: "held"}} {
+		ended, cancel := context.WithCancelCause(ctx)
+		cancel(cause)
+		_, _, err := c.TryLock(ended, t.Name(), tenure.Wait(time.Hour))
+		expect(t, err, context.Canceled)
+		expect(t, err, cause)
+	}
+}
+
+func TestWithLock(t *testing.T) {
+	t.Parallel()
+	short, cancel := context.WithCancel(ctx)
+	expect(t, c.WithLock(short, t.Name(), func(ctx context.Context, _ *tenure.Lock) error {
+		cancel()
+		<-ctx.Done()
+		return ctx.Err()
+	}), context.Canceled)
+
+	func() {
+		defer func() { equal(t, recover(), any("bug")) }()
+		c.WithLock(ctx, t.Name(), func(context.Context, *tenure.Lock) error { panic("bug") }, tenure.Wait(0))
+	}()
+
+	expect(t, c.WithLock(ctx, t.Name(), func(ctx context.Context, lock *tenure.Lock) error {
+		forceUnlock(t, lock)
+		<-ctx.Done()
+		return nil
+	}, tenure.Wait(0), tenure.TTL(3*time.Second)), tenure.ErrLost)
+}
+
+func TestCloseEndsAWait(t *testing.T) {
+	defer must(c.Lock(ctx, t.Name())).Release(ctx)
+	client := server.Client(t)
+	go func() {
+		awaitState(t, t.Name(), func(s tenure.State) bool { return s.Waiting == 1 })
+		client.Close()
+	}()
+	_, err := client.Lock(ctx, t.Name())
+	expect(t, err, tenure.ErrClosed)
+	awaitState(t, t.Name(), func(s tenure.State) bool { return s.Waiting == 0 })
+}
+
+func TestADroppedLockIsReported(t *testing.T) {
+	lines := make(logLines, 10)
+	must(newClient(t, tenure.Config{Logger: lines.logger()}).Lock(ctx, t.Name()))
+	runtime.GC()
+	if line := <-lines; !strings.Contains(line, "without releasing") || !strings.Contains(line, t.Name()) {
+		t.Fatal(line)
+	}
+}
+
+func TestNamesAndPairsNeedNoEscaping(t *testing.T) {
+	const text = "o\"hara\\, x=\"1\n{5u8}"
+	names := []string{".", "..", "a//b/../c:verify", "q", tenure.Quote(`"q"`), tenure.Quote(text), tenure.Pairs{"a b": text}.String()}
+	for _, name := range names {
+		lock := must(c.Lock(ctx, name, tenure.Wait(0)))
+		defer func() { expect(t, lock.Release(ctx), nil) }()
+		equal(t, must(c.Inspect(ctx, name)).Holders[0].Fence, lock.Fence())
+	}
+	must(c.Push(ctx, "quoting", nil, tenure.Channel(tenure.Pairs{"user": text})))
+	item := must(c.Take(ctx, "quoting", tenure.Selector("user="+tenure.Quote(text)), tenure.Wait(0)))
+	expect(t, item.Done(ctx), nil)
+}
+
+func TestSeveralSemaphores(t *testing.T) {
+	lock := must(c.LockAll(ctx, []string{t.Name() + "1", t.Name() + "2"}, tenure.Capacity(3), tenure.Permits(2)))
+	defer lock.Release(ctx)
+	equal(t, must(c.Inspect(ctx, t.Name()+"2")).Holders[0].Permits, 2)
+}
+
+func TestBadClaimsAreRefused(t *testing.T) {
+	for want, claim := range map[string]func() (any, error){
+		"needs the name": func() (any, error) { return c.LockAll(ctx, nil) },
+		"not empty":      func() (any, error) { return c.Lock(ctx, "") },
+		"UTF-8":          func() (any, error) { return c.LockAll(ctx, []string{"a", "\xff"}) },
+		"30ns":           func() (any, error) { return c.Lock(ctx, "a", tenure.TTL(30)) },
+		"negative":       func() (any, error) { return c.Lock(ctx, "a", tenure.LockDelay(-1)) },
+		"unknown-field":  func() (any, error) { return c.Take(ctx, "a", tenure.Shared()) },
+		"slash":          func() (any, error) { return nil, c.Request(ctx, "GET", "v1/locks", nil, nil) },
+		"escape":         func() (any, error) { return nil, c.Request(ctx, "GET", "/%", nil, nil) },
+	} {
+		if _, err := claim(); err == nil || errors.Is(err, tenure.ErrUnavailable) || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestAnItemEndsInOneWay(t *testing.T) {
+	data := "\x00\xff"
+	must(c.Push(ctx, "endings", []byte(data), tenure.Channel(nil), tenure.Attempts(tenure.Unlimited),
+		tenure.Priority(3), tenure.RetryAtBack(), tenure.Replace(), tenure.Delay(time.Millisecond)))
+	item := must(c.Take(ctx, "endings", tenure.Order("priority")))
+	equal(t, string(item.Data), data)
+	expect(t, item.Fail(ctx, errors.New(strings.Repeat("ä", 500))), nil)
+	expect(t, item.Done(ctx), tenure.ErrReleased)
+
+	must(c.Push(ctx, "deferred", nil))
+	item = must(c.Take(ctx, "deferred"))
+	expect(t, item.Done(item.Context()), nil)
+	expect(t, item.Release(ctx), nil)
+	expect(t, item.Done(ctx), nil)
+	expect(t, item.Fail(ctx, nil), tenure.ErrReleased)
+}
