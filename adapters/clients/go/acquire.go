@@ -67,8 +67,8 @@ func (t *terms) moveToParts() {
 }
 
 // WithLock calls work under a lock, and releases the lock when work returns or
-// panics. The context of work ends with ctx, or when the lock is lost. After a
-// loss the error matches [ErrLost], whatever work returned.
+// panics. The context of work ends with ctx, or when the lock is lost. The error
+// joins those of work and of [Lock.Release], so after a loss it matches [ErrLost].
 func (c *Client) WithLock(ctx context.Context, name string, work func(context.Context, *Lock) error, options ...Option) (err error) {
 	lock, err := c.Lock(ctx, name, options...)
 	if err != nil {

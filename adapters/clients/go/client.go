@@ -65,10 +65,11 @@ func (c *Client) Close() error {
 // "/v1/locks?prefix=deploy/". The client's zone is not added to it.
 //
 // Unless they are nil, body is sent as JSON, and the answer is decoded into
-// result. Request renews nothing, and does not suit requests that wait.
+// result. Request renews nothing, and suits neither requests that wait nor
+// answers that are not JSON.
 func (c *Client) Request(ctx context.Context, method, path string, body, result any) error {
-	if !strings.HasPrefix(path, "/") {
-		return fmt.Errorf("tenure: the path %q must begin with a slash, such as /v1/locks", path)
+	if !strings.HasPrefix(path, "/") || strings.ContainsAny(path, " #") {
+		return fmt.Errorf("tenure: the path %q must begin with a slash and be escaped, like /v1/locks?prefix=a%%20b", path)
 	}
 	r := &request{method: strings.ToUpper(method), path: path, body: body, acceptsTicket: true}
 	if r.method != "GET" {

@@ -199,6 +199,7 @@ func TestBadClaimsAreRefused(t *testing.T) {
 		"negative":       func() (any, error) { return c.Lock(ctx, "a", tenure.LockDelay(-1)) },
 		"unknown-field":  func() (any, error) { return c.Take(ctx, "a", tenure.Shared()) },
 		"slash":          func() (any, error) { return nil, c.Request(ctx, "GET", "v1/locks", nil, nil) },
+		"be escaped":     func() (any, error) { return nil, c.Request(ctx, "GET", "/v1/locks?prefix=a b", nil, nil) },
 		"escape":         func() (any, error) { return nil, c.Request(ctx, "GET", "/%", nil, nil) },
 	} {
 		if _, err := claim(); err == nil || errors.Is(err, tenure.ErrUnavailable) || !strings.Contains(err.Error(), want) {

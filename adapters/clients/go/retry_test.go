@@ -186,3 +186,30 @@ func TestEitherPortOfAServerWorks(t *testing.T) {
 	defer client.Close()
 	must(client.Inspect(ctx, "a"))
 }
+
+func TestAWaitOutlastsItsPatienceAndASuspend(t *testing.T) {
+	t.Parallel()
+	checks, suspends := make(chan *http.Request, 100), make(chan func(time.Duration), 1)
+	m := newMock(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/readyz" {
+			checks <- r
+			ok(`{"status":"ready"}`)(w, r)
+			return
+		}
+		(<-suspends)(time.Hour)
+		for range 3 {
+			select {
+			case check := <-checks:
+				if check.Header.Get("Authorization") == "" {
+					t.Error("a proxy would refuse the check, which has no API key")
+				}
+			case <-r.Context().Done():
+				return
+			}
+		}
+		ok(granted)(w, r)
+	})
+	client := newClient(t, tenure.Config{URLs: []string{m.URL}, APIKey: "tnr_key", Patience: 2 * time.Second})
+	suspends <- tenure.Suspendable(client)
+	must(client.Lock(ctx, "a", tenure.Static()))
+}

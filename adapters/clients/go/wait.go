@@ -28,15 +28,21 @@ func (c *call) await(ctx context.Context, s *server, e exchange) (res *response,
 		}
 	}()
 	replace := time.After(c.connAge)
-	interval := min(checkInterval, c.patience/2)
 	healthy := c.t.now()
 	var check *probe
 	for {
-		wake, checked := c.deadline, (<-chan struct{})(nil)
-		if check == nil {
-			wake = min(wake, healthy+interval)
-		} else {
-			checked = check.done
+		// A check is due in time to save the rest of the patience.
+		due := healthy + min(checkInterval, max((c.deadline-healthy)/2, firstPause))
+		now := c.t.now()
+		if now >= c.deadline {
+			return nil, errTimeout
+		}
+		if check == nil && now >= due {
+			check = c.t.check(s, c.firstTimeout())
+		}
+		wake, checked := min(due, c.deadline), (<-chan struct{})(nil)
+		if check != nil {
+			wake, checked = c.deadline, check.done
 		}
 		select {
 		case o := <-outcomes:
@@ -46,25 +52,27 @@ func (c *call) await(ctx context.Context, s *server, e exchange) (res *response,
 				c.connAge = min(2*c.connAge, maxConnAge)
 				return nil, errReplace
 			}
-			replace = time.After(c.firstTimeout() / 10) // the check may show that the server is at fault
-			continue
+			replace = time.After(firstPause) // the check may show that the server is at fault
 		case <-checked:
 			if check.err != nil {
 				return nil, check.err
 			}
 			check = nil
-		case <-time.After(wake - c.t.now()):
+		case <-time.After(wake - now):
 		}
 		if answered := time.Duration(s.answered.Load()); answered > healthy {
 			healthy = answered
-			c.deadline = max(c.deadline, min(healthy, c.r.claim.until)+c.patience)
+			c.renewPatience(healthy)
 		}
-		if now := c.t.now(); now >= c.deadline {
-			return nil, errTimeout
-		} else if check == nil && now >= healthy+interval {
-			check = c.t.check(s, c.firstTimeout())
+		if now := c.t.now(); now > wake+time.Second { // the client was paused, which is no fault of the server
+			c.renewPatience(now)
 		}
 	}
+}
+
+// renewPatience lets the patience of a waiting claim count from a later time.
+func (c *call) renewPatience(from time.Duration) {
+	c.deadline = max(c.deadline, min(from, c.r.claim.until)+c.patience)
 }
 
 type outcome struct {
