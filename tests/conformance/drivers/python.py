@@ -7,7 +7,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable
-from concurrent.futures import Future
+from concurrent.futures import Future, InvalidStateError
 from typing import Any
 
 import tenure
@@ -34,7 +34,7 @@ def say(line: Json) -> None:
 
 def refuse(id: int, error: BaseException) -> None:
     code = "cancelled" if isinstance(error, asyncio.CancelledError) else "driver"
-    say({"id": id, "error": getattr(error, "code", code), "detail": repr(error)})
+    say({"id": id, "error": getattr(error, "code", code), "detail": f"{error!r}: {error}"})
 
 
 def shown(leader: tenure.Leader | None) -> Json:
@@ -54,9 +54,10 @@ def claim(ask: Json) -> Any:
         return client.take(ask["queue"], ttl=ttl, wait=ask["wait_ms"] / 1000)
     options = ("shared", "permits", "capacity", "limits", "renew")
     named = {name: ask[name] for name in options if name in ask}
-    if "name" not in ask:
+    name = ask.get("names", ask.get("name"))
+    if name is None:
         return client.limits(named.pop("limits"), ttl=ttl, wait=ask["wait_ms"] / 1000, **named)
-    return client.lock(ask["name"], ttl=ttl, wait=ask["wait_ms"] / 1000, **named)
+    return client.lock(name, ttl=ttl, wait=ask["wait_ms"] / 1000, **named)
 
 
 def call(ask: Json) -> Any:
@@ -86,13 +87,29 @@ class Work:
     def __init__(self, id: int, lock: Any) -> None:
         self.id, self.lock = id, lock
         self.untold = self.trusted = 0.0
-        self.ending: str | None = None
+        self.ending: Future[str] = Future()
         self.ended: Future[BaseException | None] = Future()
         works[id] = self
         ok: Json = {"fence": str(lock.fence)}
         if isinstance(lock, tenure.Item | tenure.AsyncItem):
             ok |= {"item": lock.id, "data": lock.data.decode(), "attempt": lock.attempt}
         say({"id": id, "ok": ok})
+
+    def end(self, op: str) -> bool:
+        """Lets the block end with `op`. If it is not the first, the caller must call the lock itself."""
+        try:
+            self.ending.set_result(op)
+        except InvalidStateError:
+            return False
+        return True
+
+    def last_call(self, op: str) -> Any:
+        """The method with which the block ends. An item that is held is ended by the block."""
+        if op not in ("done", "fail") or not self.lock.held:
+            return getattr(self.lock, op)
+        if op == "fail":
+            raise Failed
+        return None
 
     def step(self, at: float) -> None:
         self.untold = at
@@ -119,16 +136,14 @@ def hold_in_thread(ask: Json, wanted: Any) -> None:
     try:
         with wanted as lock:
             work = Work(ask["id"], lock)
-            while not work.ending:
+            while not work.ending.done():
                 at = time.monotonic()
                 if lock.wait_lost(STEP):
                     work.told()
                     break
                 work.step(at)
-            if work.ending == "fail":
-                raise Failed
-            if work.ending in ("release", "resign"):
-                getattr(lock, work.ending)()
+            if call := work.last_call(work.ending.result()):
+                call()
     except Exception as error:
         left(ask, error)
     else:
@@ -141,18 +156,15 @@ async def hold_in_task(ask: Json) -> None:
             work = Work(ask["id"], lock)
             del cancels[ask["id"]]
             try:
-                while not work.ending:
+                while not work.ending.done():
                     at = time.monotonic()
                     # After a pause of the process, the client's overdue timer runs meanwhile.
                     await asyncio.sleep(STEP)
                     work.step(at)
             except asyncio.CancelledError:
                 work.told()
-                raise
-            if work.ending == "fail":
-                raise Failed
-            if work.ending in ("release", "resign"):
-                await getattr(lock, work.ending)()
+            if call := work.last_call(await asyncio.wrap_future(work.ending)):
+                await call()
     except (Exception, asyncio.CancelledError) as error:
         left(ask, error)
     else:
@@ -165,8 +177,12 @@ def serve_in_thread(ask: Json) -> None:
         if ask["op"] == "check":
             ok = works[ask["handle"]].check(ask)
         elif ask["op"] in ENDINGS:
-            works[ask["handle"]].ending = ask["op"]
-            if error := works[ask["handle"]].ended.result():
+            work = works[ask["handle"]]
+            is_first = work.end(ask["op"])
+            error = work.ended.result()
+            if not is_first:
+                getattr(work.lock, ask["op"])()
+            elif error:
                 raise error
         elif ask["op"] == "observe":
             say({"id": ask["id"], "ok": {}})
@@ -185,8 +201,12 @@ async def serve_in_task(ask: Json) -> None:
         if ask["op"] == "check":
             ok = works[ask["handle"]].check(ask)
         elif ask["op"] in ENDINGS:
-            works[ask["handle"]].ending = ask["op"]
-            if error := await asyncio.wrap_future(works[ask["handle"]].ended):
+            work = works[ask["handle"]]
+            is_first = work.end(ask["op"])
+            error = await asyncio.wrap_future(work.ended)
+            if not is_first:
+                await getattr(work.lock, ask["op"])()
+            elif error:
                 raise error
         elif ask["op"] == "observe":
             say({"id": ask["id"], "ok": {}})

@@ -4,11 +4,29 @@ with tenure.Client().lock("deploy/prod", ttl="30s") as lock:
     deploy(lock.fence)
 """
 
-from ._asyncio import AsyncClaim, AsyncClient, AsyncItem, AsyncLeadership, AsyncLock
-from ._errors import LockLost, NotAcquired, TenureError, Unavailable
-from ._requests import Leader
+from typing import TYPE_CHECKING
+
+from ._errors import Deadlock, LockLost, NotAcquired, TenureError, Unavailable
+from ._names import Name, Pairs, path
+from ._requests import Holder, Leader, LockState
 from ._threads import Claim, Client, Item, Leadership, Lock
 from ._time import Duration
+
+if TYPE_CHECKING:
+    from ._asyncio import AsyncClaim, AsyncClient, AsyncItem, AsyncLeadership, AsyncLock
+else:
+
+    def __getattr__(name: str) -> object:
+        """Imports asyncio and aiohttp only for a program that uses them."""
+        if name not in __all__:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        from . import _asyncio
+
+        return getattr(_asyncio, name)
+
+    def __dir__() -> list[str]:
+        return sorted({*globals(), *__all__})
+
 
 __all__ = [
     "AsyncClaim",
@@ -18,13 +36,19 @@ __all__ = [
     "AsyncLock",
     "Claim",
     "Client",
+    "Deadlock",
     "Duration",
+    "Holder",
     "Item",
     "Leader",
     "Leadership",
     "Lock",
     "LockLost",
+    "LockState",
+    "Name",
     "NotAcquired",
+    "Pairs",
     "TenureError",
     "Unavailable",
+    "path",
 ]

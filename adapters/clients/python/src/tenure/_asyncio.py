@@ -1,14 +1,26 @@
 """The client for asyncio."""
 
 import asyncio
-from functools import cached_property
-from typing import Generic, Self, TypeVar
+import functools
+import inspect
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
+from typing import Any, Concatenate, Literal, ParamSpec, Self, TypeVar, overload
 
 from . import _requests
-from ._claims import Claims, ClaimSpec, finish, leave
+from ._claims import BaseClaim, Block, place
+from ._client import BaseClient
 from ._errors import LockLost
-from ._http import Pool
-from ._lease import Held, HeldItem
+from ._grants import ClaimSpec
+from ._held import Held, HeldItem
+from ._lease import Lease
+from ._loop_runtime import Loop, Loops
+from ._names import Name
+from ._requests import Leader, LockState, Watch
+from ._servers import Servers
+from ._steps import Result, Spawner, Steps
+from ._time import Duration
+
+Arguments = ParamSpec("Arguments")
 
 
 class AsyncLock(Held):
@@ -18,12 +30,23 @@ class AsyncLock(Held):
         """Waits until the lock is lost (true) or released (false)."""
         over = asyncio.Event()
         self._lease.listen(over.set)
-        await over.wait()
+        try:
+            await over.wait()
+        finally:
+            self._lease.unlisten(over.set)
         return self._lease.loss() is not None
 
     async def release(self) -> None:
         """Releases the lock. An item goes back to its queue, and counts no attempt."""
-        await finish(self._lease, None)
+        await self._run(self._end("release"))
+
+    async def _run(self, steps: Steps[None]) -> None:
+        runtime = self._lease.runtime
+        assert isinstance(runtime, Loop), "an AsyncClient has made this lock"
+        running = runtime.loops.current()
+        if runtime.loop.is_closed():  # the lock has outlived the loop that took it
+            self._lease.runtime = running
+        await running.run(steps)
 
 
 class AsyncItem(AsyncLock, HeldItem):
@@ -31,11 +54,11 @@ class AsyncItem(AsyncLock, HeldItem):
 
     async def done(self) -> None:
         """Removes the item. Raises `LockLost` if a worker will get it again."""
-        await finish(self._lease, "done")
+        await self._run(self._end("done"))
 
     async def fail(self) -> None:
         """Reports a failed attempt."""
-        await finish(self._lease, "fail")
+        await self._run(self._end("fail"))
 
 
 class AsyncLeadership(AsyncLock):
@@ -43,7 +66,7 @@ class AsyncLeadership(AsyncLock):
 
     async def proclaim(self, value: str) -> None:
         """Publishes another value."""
-        await self._lease.write({"value": value})
+        await self._run(self._lease.write(value))
 
     async def resign(self) -> None:
         """Gives up the lead."""
@@ -53,83 +76,144 @@ class AsyncLeadership(AsyncLock):
 Granted = TypeVar("Granted", bound=AsyncLock)
 
 
-class _Block:
+class _Body:
     """The body of an `async with`, which a loss cancels."""
 
-    def __init__(self, lock: AsyncLock) -> None:
+    def __init__(self, lease: Lease) -> None:
         task = asyncio.current_task()
         assert task, "a coroutine runs in a task"
-        self._lease, self._is_item = lock._lease, isinstance(lock, AsyncItem)
-        self._task, self._cancels = task, task.cancelling()
+        self._lease, self._task, self._cancels = lease, task, task.cancelling()
         self._is_open, self._is_cancelled = True, False
-        self._lease.listen(self._cancel)
+        lease.listen(self._cancel)
 
     def _cancel(self) -> None:
-        if asyncio.current_task() is self._task:
+        if asyncio.current_task(self._task.get_loop()) is self._task:
             # A running task could leave the block before the cancellation reaches it.
-            asyncio.get_running_loop().call_soon(self._cancel)
+            self._task.get_loop().call_soon(self._cancel)
         elif self._is_open and not self._lease.is_ended:
             self._is_cancelled = self._task.cancel()
 
-    async def close(self, error: BaseException | None) -> None:
+    def close(self) -> bool:
+        """Returns whether the loss was the only cause of a cancellation."""
         self._is_open = False
-        # A cancellation from elsewhere stays a cancellation.
-        is_own = self._is_cancelled and self._task.uncancel() <= self._cancels
-        if is_own and isinstance(error, asyncio.CancelledError):
-            try:
-                await leave(self._lease, self._is_item, None)
-            except LockLost as loss:
-                raise loss from error
-        await leave(self._lease, self._is_item, error)
+        self._lease.unlisten(self._cancel)
+        return self._is_cancelled and self._task.uncancel() <= self._cancels
 
 
-class AsyncClaim(Generic[Granted]):
-    """A claim for `async with`: a loss cancels the body, and the block raises `LockLost`."""
+class AsyncClaim(BaseClaim[Granted]):
+    """A claim for `async with`, for `acquire` and `release`, or to decorate a coroutine function.
 
-    def __init__(self, spec: ClaimSpec, kind: type[Granted]) -> None:
-        self._spec, self._kind = spec, kind
-        self._blocks: dict[object, list[_Block]] = {}
+    A loss cancels the body of the block, which then raises `LockLost`.
+    """
 
-    async def acquire(self) -> Granted:
-        """Waits for the grant, which the caller must release. A loss cancels nothing."""
-        return self._kind(await self._spec.obtain())
+    def __init__(self, spec: ClaimSpec, kind: type[Granted], loops: Loops) -> None:
+        super().__init__(spec, kind)
+        self._loops = loops
+
+    @overload
+    async def acquire(self, blocking: Literal[True] = True, timeout: None = None) -> Granted: ...
+
+    @overload
+    async def acquire(
+        self, blocking: bool = True, timeout: Duration | None = None
+    ) -> Granted | Literal[False]: ...
+
+    async def acquire(
+        self, blocking: bool = True, timeout: Duration | None = None
+    ) -> Granted | Literal[False]:
+        """Waits for the grant, which the caller must release. A loss cancels nothing.
+
+        With `blocking=False` or a `timeout`, it returns `False` instead of raising `NotAcquired`.
+        """
+        runtime = self._loops.current()
+        return await runtime.run(self._acquire(runtime, blocking, timeout))
+
+    async def release(self) -> None:
+        """Releases the last grant that this task got from `acquire`, or else the only one."""
+        if lock := self._to_release(asyncio.current_task()):
+            await lock.release()
+
+    async def locked(self) -> bool:
+        """Asks whether any client holds the lock."""
+        return await self.holder() is not None
+
+    async def holder(self) -> str | None:
+        """Asks for the name of the lock's holder, or of the first of several."""
+        runtime = self._loops.current()
+        return await runtime.run(self._holder(runtime))
 
     async def __aenter__(self) -> Granted:
-        lock = await self.acquire()
-        self._blocks.setdefault(asyncio.current_task(), []).append(_Block(lock))
+        runtime, where = self._loops.current(), place()
+        lock = await runtime.run(self._obtain(runtime, self._spec.wait, is_block=True))
+        self._blocks[Block(lock, where, runtime.caller(), _Body(lock._lease).close)] = None
         return lock
 
     async def __aexit__(self, kind: object, error: BaseException | None, trace: object) -> None:
-        await innermost(self._blocks, asyncio.current_task()).close(error)
+        block = self._take_block(place(), asyncio.current_task())
+        # A cancellation from elsewhere stays a cancellation.
+        if block.close and block.close() and isinstance(error, asyncio.CancelledError):
+            try:
+                await block.lock._run(block.lock._leave(None))
+            except LockLost as loss:
+                raise loss from error
+        await block.lock._run(block.lock._leave(error))
+
+    def __call__(
+        self, function: Callable[Arguments, Awaitable[Result]]
+    ) -> Callable[Arguments, Coroutine[Any, Any, Result]]:
+        """Makes each call of `function` a block of this claim."""
+        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+            raise TypeError("a generator runs after its call has returned: use `with` inside it")
+
+        @functools.wraps(function)
+        async def locked(*args: Arguments.args, **named: Arguments.kwargs) -> Result:
+            async with self:
+                return await function(*args, **named)
+
+        return locked
 
 
-Entry = TypeVar("Entry")
+def _awaitable(
+    operation: Callable[Concatenate[Servers, Spawner, Arguments], Steps[Result]],
+) -> Callable[Concatenate["AsyncClient", Arguments], Coroutine[Any, Any, Result]]:
+    async def method(
+        self: "AsyncClient", /, *args: Arguments.args, **named: Arguments.kwargs
+    ) -> Result:
+        runtime = self._loops.current()
+        return await runtime.run(operation(self._servers, runtime, *args, **named))
 
-
-def innermost(blocks: dict[object, list[Entry]], owner: object) -> Entry:
-    """Takes the latest block of a task or thread. Several of them may share a claim."""
-    if owner not in blocks:  # an exit stack or a fixture may leave a block from elsewhere
-        owner = next(iter(blocks))
-    block = blocks[owner].pop()
-    if not blocks[owner]:
-        del blocks[owner]
-    return block
+    method.__name__, method.__doc__ = operation.__name__, operation.__doc__
+    return method
 
 
 class AsyncClient(
-    Claims[AsyncClaim[AsyncLock], AsyncClaim[AsyncItem], AsyncClaim[AsyncLeadership]]
+    BaseClient[AsyncClaim[AsyncLock], AsyncClaim[AsyncItem], AsyncClaim[AsyncLeadership]]
 ):
-    """A client for the tasks of one event loop. Close it, or use it in `async with`."""
+    """A client for any number of tasks. Close it, or use it in `async with`."""
 
-    push = _requests.push
-    set_limit = _requests.set_limit
-    remove_limit = _requests.remove_limit
-    leader = _requests.leader
-    observe = _requests.observe
+    push = _awaitable(_requests.push)
+    set_limit = _awaitable(_requests.set_limit)
+    remove_limit = _awaitable(_requests.remove_limit)
+    leader = _awaitable(_requests.leader)
+    inspect = _awaitable(_requests.inspect)
+    request = _awaitable(_requests.request)
+
+    def observe(self, name: Name) -> AsyncGenerator[Leader | None, None]:
+        """Yields the present leader, and then each change. It may skip a short one."""
+        return self._follow(Watch(self._servers, name, _requests.leader_of))
+
+    def watch(self, name: Name) -> AsyncGenerator[LockState, None]:
+        """Yields the present state of a lock, and then each change. It may skip a short one."""
+        return self._follow(Watch(self._servers, name, _requests.state_of))
+
+    async def _follow(self, watch: Watch[Result]) -> AsyncGenerator[Result, None]:
+        while True:
+            runtime = self._loops.current()
+            yield await runtime.run(watch.next(runtime))
 
     async def close(self) -> None:
         """Finishes releases that are under way, for at most 5 s, and closes the connections."""
-        await self._pool().close()
+        await self._loops.current().close()
 
     async def __aenter__(self) -> Self:
         return self
@@ -137,18 +221,15 @@ class AsyncClient(
     async def __aexit__(self, *exception: object) -> None:
         await self.close()
 
-    @cached_property
-    def _own_pool(self) -> Pool:
-        return Pool()
-
-    def _pool(self) -> Pool:
-        return self._own_pool
+    @functools.cached_property
+    def _loops(self) -> Loops:
+        return Loops()
 
     def _for_lock(self, spec: ClaimSpec) -> AsyncClaim[AsyncLock]:
-        return AsyncClaim(spec, AsyncLock)
+        return AsyncClaim(spec, AsyncLock, self._loops)
 
     def _for_item(self, spec: ClaimSpec) -> AsyncClaim[AsyncItem]:
-        return AsyncClaim(spec, AsyncItem)
+        return AsyncClaim(spec, AsyncItem, self._loops)
 
     def _for_lead(self, spec: ClaimSpec) -> AsyncClaim[AsyncLeadership]:
-        return AsyncClaim(spec, AsyncLeadership)
+        return AsyncClaim(spec, AsyncLeadership, self._loops)

@@ -2,9 +2,11 @@
 
 from ._schema import ProblemBody
 
+_HOLDERS_SHOWN = 3
+
 
 class TenureError(Exception):
-    """A request failed. `code` is the server's error code, `lost` or `unavailable`."""
+    """A request failed. `code` is the server's error code, `lost`, `ended` or `unavailable`."""
 
     def __init__(self, code: str, detail: str) -> None:
         super().__init__(code, detail)
@@ -17,6 +19,13 @@ class TenureError(Exception):
 
 class NotAcquired(TenureError):
     """The lock is held, a limit is full or no item is ready, and the wait is over."""
+
+    holders: tuple[str, ...] = ()
+    """The holders that blocked the claim."""
+
+
+class Deadlock(NotAcquired):
+    """The claim would wait for a lock that its own thread or task holds in an open block."""
 
 
 class LockLost(TenureError):
@@ -31,7 +40,13 @@ def refusal(problem: ProblemBody) -> TenureError:
     """The exception for a server's error."""
     code, detail = problem["code"], problem["detail"]
     if code in ("held", "limited", "wait-timeout", "no-item", "cancelled"):
-        return NotAcquired(code, detail)
+        holders = tuple(blocker["holder"] for blocker in problem.get("holders", []))
+        if holders:
+            more = ", …" if len(holders) > _HOLDERS_SHOWN else ""
+            detail = f"{detail}; held by {', '.join(holders[:_HOLDERS_SHOWN])}{more}"
+        error = NotAcquired(code, detail)
+        error.holders = holders
+        return error
     if code == "not-held":
         return LockLost("lost", detail)
     field = problem.get("field")

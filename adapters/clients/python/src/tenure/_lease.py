@@ -1,48 +1,73 @@
-"""Renews a grant, and knows until when its holder may rely on it."""
+"""A grant, and until when its holder may rely on it.
 
-import asyncio
+Signal handlers and finalizers can interrupt any line, and then use the same lease. So it has no
+mutex: each change is one assignment, and a loss is final whatever a renewal writes afterwards.
+"""
+
+import contextlib
+import math
 import os
-import threading
+import weakref
 from collections.abc import Callable
+from typing import Protocol
 
 from ._errors import LockLost, TenureError, Unavailable
-from ._http import Answer, Request, Servers, new_key
-from ._schema import GrantBody, ReleasedBody, RenewedBody
+from ._messages import FIRST_TIMEOUT, Answer, Request, change
+from ._retries import ask
+from ._schema import GrantBody, RenewedBody
+from ._servers import Servers
+from ._steps import Spawner, Steps, log
 from ._time import now
 
 # The clocks of client and cluster may each be off by 500 parts per million.
 _TRUSTED = 0.999
 _TIME_TO_STOP_MAX = 4.0
 _CONFIRMATIONS_MAX = 3
-# Timers stand still while the machine is suspended, so no wait for a deadline is longer.
-LOOK_EVERY = 0.25
+
+
+class Runtime(Spawner, Protocol):
+    """Where the background work of a lease runs: in threads, or in an event loop."""
+
+    def watch(self, lease: "Lease") -> None:
+        """Calls `on_alarm` of the lease whenever its `alarm` has passed."""
+
+    def unwatch(self, lease: "Lease") -> None:
+        """Forgets the lease."""
+
+    def caller(self) -> object:
+        """The running thread, greenlet or task."""
 
 
 class Lease:
-    """A grant. Any thread may read it; only its event loop changes it."""
+    """This is "Renew a lease" of docs/RETRIES.md."""
 
-    def __init__(self, servers: Servers, path: str, grant: GrantBody, sent: float) -> None:
-        self.grant = grant
+    def __init__(
+        self, servers: Servers, runtime: Runtime, path: str, grant: GrantBody, sent: float
+    ) -> None:
+        self.servers, self.runtime, self.grant = servers, runtime, grant
+        self.path = grant.get("location") or path
         self.revoked = False
+        self.may_have_lock_delay = False
         self.is_ended = False
+        # The time at which the timer must look at this lease.
+        self.alarm = math.inf
         self._pid = os.getpid()
-        self._servers = servers
-        self._path = grant.get("location") or path
-        self._ttl = (grant["ttl_ms"] or 0) / 1000
+        self._ttl = (grant["ttl_ms"] or math.inf) / 1000
         self._sent = sent
-        self._until = self._deadline(sent, self._ttl)
+        self._until = self._deadline(sent, grant.get("remaining_ms"))
         self._loss: str | None = None
-        self._mutex = threading.Lock()
+        self._owner: weakref.ref[object] | None = None
+        self._is_started = self._is_silenced = self._is_renewing = False
         self._listeners: list[Callable[[], object]] = []
-        self._timer: asyncio.TimerHandle | None = None
-        self._renewals: asyncio.Task[None] | None = None
 
-    def _deadline(self, sent: float, lasts: float) -> float:
+    def _deadline(self, sent: float, *limits_ms: int | None) -> float:
+        lasts = min([self._ttl, *(ms / 1000 for ms in limits_ms if ms is not None)])
         return sent + lasts * _TRUSTED - min(self._ttl / 4, _TIME_TO_STOP_MAX)
 
     def left(self) -> float:
         """The time until the loss, unless a renewal is answered before."""
-        return self._until - now()
+        present = now()
+        return self._until - present
 
     def is_inherited(self) -> bool:
         """Whether this process is a fork of the holder, which may release the lock unnoticed."""
@@ -52,178 +77,129 @@ class Lease:
         """The loss, if there was one before the holder ended the lease. It is final."""
         if self.is_inherited():
             self._loss = "after a fork only the parent holds it"
-        else:
-            with self._mutex:
-                if self._loss is None and not self.is_ended and self.left() <= 0:
-                    self._loss = "an operator revoked it" if self.revoked else "it was not renewed"
+        elif self._loss is None and self.left() <= 0 and not self.is_ended:
+            self._loss = "an operator revoked it" if self.revoked else "it was not renewed"
         if self._loss is None:
             return None
         return LockLost("lost", f"lost the lock {self.grant['lock']}: {self._loss}")
 
     def listen(self, listener: Callable[[], object]) -> None:
         """Calls `listener` once, when the lease is lost or ended."""
-        if self._timer:
-            self._listeners.append(listener)
-        else:
+        self._listeners.append(listener)
+        if self._is_silenced:
+            self._notify()
+
+    def unlisten(self, listener: Callable[[], object]) -> None:
+        """Removes a listener, unless it has been called."""
+        with contextlib.suppress(ValueError):
+            self._listeners.remove(listener)
+
+    def _notify(self) -> None:
+        self._is_silenced = True
+        self.runtime.unwatch(self)
+        while self._listeners:
+            try:
+                listener = self._listeners.pop()
+            except IndexError:  # another thread has taken it
+                return
             listener()
 
-    async def confirm(self) -> None:
+    def confirm(self) -> Steps[None]:
         """Renews a grant that may be old, as after a wait, before the holder gets it."""
         for _ in range(_CONFIRMATIONS_MAX):
-            if now() - self._sent > self._ttl / 3:
-                self._extend(await self._renew())
-
-    def start(self, renew: bool) -> None:
-        """Begins to watch the deadline, and to renew."""
-        self._watch()
-        if renew and self._timer:
-            self._renewals = asyncio.create_task(self._keep())
-
-    def _watch(self) -> None:
-        if self.loss():
-            self._stop()
-        else:
-            pause = min(self.left(), LOOK_EVERY)
-            self._timer = asyncio.get_running_loop().call_later(pause, self._watch)
-
-    def _stop(self) -> None:
-        for running in (self._timer, self._renewals):
-            if running:
-                running.cancel()
-        self._timer = self._renewals = None
-        while self._listeners:
-            self._listeners.pop()()
-
-    async def _keep(self) -> None:
-        while True:
-            while (pause := self._sent + self._ttl / 3 - now()) > 0:
-                await asyncio.sleep(min(pause, LOOK_EVERY))
-            try:
-                answer = await self._renew()
-            except Unavailable:
-                await asyncio.sleep(LOOK_EVERY)
-            except TenureError as error:
-                self.lose(error.detail)
+            if now() - self._sent <= self._ttl / 3:
                 return
-            else:
-                self._extend(answer)
+            self.extend((yield from self._ask_renewal(None)))
 
-    async def _renew(self) -> Answer:
-        silence = min(self._ttl / 6, Request.silence)
-        request = Request("PATCH", self._path, token=self.grant["token"], silence=silence)
-        return await self._servers.ask(request)
+    def start(self, owner: object | None) -> None:
+        """Begins to watch the deadline, and to renew as long as `owner` exists."""
+        self._owner = None if owner is None else weakref.ref(owner)
+        self._is_started = True
+        self._set_alarm()
 
-    def _extend(self, answer: Answer) -> None:
+    def _set_alarm(self) -> None:
+        is_planned = self._owner is not None and not self._is_renewing
+        self.alarm = min(self._until, self._sent + self._ttl / 3 if is_planned else math.inf)
+        if self.alarm < math.inf and not self._is_silenced:
+            self.runtime.watch(self)
+
+    def on_alarm(self) -> bool:
+        """Reports a loss that is due. Returns whether the caller must run `renew`."""
+        if self.is_ended or self.loss():
+            self.lose("it was not renewed")
+            return False
+        if self._is_renewing or self._owner is None or now() < self._sent + self._ttl / 3:
+            return False
+        if self._owner() is None:
+            self._owner = None
+            text = "the lock %s is no longer renewed, because the program has no reference to it"
+            log.warning(f"{text}: use `with`, or keep the result of acquire()", self.grant["lock"])
+        self._is_renewing = self._owner is not None
+        self.alarm = self._until
+        return self._is_renewing
+
+    def renew(self) -> Steps[None]:
+        """Repeats a renewal until it is answered, or the lease is lost or ended."""
+        try:
+            self.extend((yield from self._ask_renewal(self._renewal_deadline)))
+        except Unavailable as error:
+            if not self.is_ended and not self.is_inherited():
+                log.warning("could not renew the lock %s: %s", self.grant["lock"], error.detail)
+        except Exception as error:
+            self.lose(error.detail if isinstance(error, TenureError) else repr(error))
+        finally:
+            self._is_renewing = False
+            self._set_alarm()
+
+    def _renewal_deadline(self) -> float:
+        return -math.inf if self.is_ended or self.loss() else self._until
+
+    def _ask_renewal(self, deadline: Callable[[], float] | None) -> Steps[Answer]:
+        timeout, token = min(self._ttl / 6, FIRST_TIMEOUT), self.grant["token"]
+        request = Request("PATCH", self.path, token=token, timeout=timeout, deadline=deadline)
+        return ask(self.servers, request, self.runtime)
+
+    def extend(self, answer: Answer) -> None:
+        """Takes the answer to a renewal."""
+        # An answer after the deadline is too late for a holder that has the lock already.
+        if self._is_started and self.loss():
+            return
         renewed: RenewedBody = answer.body
         revoked_ms = renewed.get("revoked_ms")
-        lasts_ms = renewed["ttl_ms"] if revoked_ms is None else min(renewed["ttl_ms"], revoked_ms)
-        with self._mutex:
-            # An answer after the deadline is too late for a holder that has the lock already.
-            if self._timer is None or self.left() > 0:
-                self._sent, self.revoked = answer.sent, revoked_ms is not None
-                self._until = self._deadline(answer.sent, lasts_ms / 1000)
+        self._ttl = renewed["ttl_ms"] / 1000
+        self._sent, self.revoked = answer.sent, revoked_ms is not None
+        self._until = self._deadline(answer.sent, renewed.get("remaining_ms"), revoked_ms)
 
     def lose(self, why: str) -> None:
         """Tells the holder of a loss. Releases nothing, since its work may still go on."""
-        with self._mutex:
-            if not self.is_ended:
-                self._loss = self._loss or why
-        self._stop()
+        if not self.is_ended:
+            self.record_loss(why)
+            if not self._is_silenced:
+                log.warning("lost the lock %s: %s", self.grant["lock"], self._loss)
+        self._notify()
 
-    async def write(self, fields: dict[str, object]) -> None:
+    def record_loss(self, why: str) -> None:
+        """Makes `loss` report this reason, unless it has one."""
+        self._loss = self._loss or why
+
+    def stop(self) -> None:
+        """Ends the renewals. A lease that is not lost by now is not lost later."""
+        if self.loss() and not self.is_inherited():
+            self.lose("it was not renewed")
+        self.is_ended = True
+        self._notify()
+
+    def write(self, value: str) -> Steps[None]:
         """Writes on the lock, if this grant still holds it."""
-        request = Request("POST", f"{self._path}:write", fields, self.grant["token"], new_key())
+        self.refuse_in_child()
+        request = change("POST", f"{self.path}:write", {"value": value}, self.grant["token"])
         try:
-            await self._servers.ask(request)
+            yield from ask(self.servers, request, self.runtime)
         except LockLost as error:
             self.lose(error.detail)
             raise
 
-    def end(self, verb: str | None = None) -> asyncio.Task[None]:
-        """Releases the lock, or reports its item as `done` or `fail`, whatever the caller does."""
-        self.loss()
-        self.is_ended = True
-        self._stop()
-        return self._servers.pool().chore(self._end(verb))
-
-    async def _end(self, verb: str | None) -> None:
-        method, path = ("POST", f"{self._path}:{verb}") if verb else ("DELETE", self._path)
-        answer = await self._servers.ask(Request(method, path, {}, self.grant["token"], new_key()))
-        released: ReleasedBody = answer.body
-        if not verb and released["already"] and self.left() > 0:
-            self._loss = self._loss or "it had ended before its release"
-
-
-class Held:
-    """What the holder of a lock can see, in any thread and without a request."""
-
-    def __init__(self, lease: Lease) -> None:
-        self._lease = lease
-
-    def __repr__(self) -> str:
-        return f"<{type(self).__name__} {self.name} fence={self.fence} held={self.held}>"
-
-    @property
-    def name(self) -> str:
-        """The name of the lock."""
-        return self._lease.grant["lock"]
-
-    @property
-    def fence(self) -> int:
-        """The number for your storage: greater than that of every earlier grant."""
-        return self._lease.grant["fence"]
-
-    @property
-    def token(self) -> str:
-        """The secret that renews and releases the lock."""
-        return self._lease.grant["token"]
-
-    @property
-    def held(self) -> bool:
-        """Whether the holder may rely on the lock at this moment, also right after a pause."""
-        return not self._lease.loss() and not self._lease.is_ended
-
-    @property
-    def revoked(self) -> bool:
-        """Whether an operator wants the lock back. It is lost when the operator's time ends."""
-        return self._lease.revoked
-
-    def check(self) -> None:
-        """Raises `LockLost` unless the lock is held."""
-        if not self.held:
-            raise self._lease.loss() or LockLost("lost", f"the lock {self.name} was released")
-
-
-class HeldItem(Held):
-    """What a worker can see of its item."""
-
-    def __init__(self, lease: Lease) -> None:
-        super().__init__(lease)
-        item = lease.grant.get("item")
-        assert item, "a claim gives out no channel without its item"
-        self._item = item
-
-    @property
-    def id(self) -> str:
-        """The number of the item."""
-        return self._item["item"]
-
-    @property
-    def channel(self) -> str | None:
-        """The pairs of the item's channel."""
-        return self._item.get("channel")
-
-    @property
-    def data(self) -> bytes:
-        """The data that was pushed."""
-        return content(self._item.get("data"), self._item.get("data_hex"))
-
-    @property
-    def attempt(self) -> int:
-        """The number of this attempt, from 1."""
-        return self._item["attempts"]
-
-
-def content(text: str | None, digits: str | None) -> bytes:
-    """Data that the server sends as text if it is UTF-8, and else in hex digits."""
-    return bytes.fromhex(digits) if digits else (text or "").encode()
+    def refuse_in_child(self) -> None:
+        """Keeps a forked process from changing the lock of its parent."""
+        if self.is_inherited():
+            raise RuntimeError("a lock does not survive a fork: only the parent holds it")

@@ -1,18 +1,20 @@
-"""The methods of both clients that hold no lock."""
+"""The operations of both clients that hold no lock."""
 
-from collections.abc import AsyncGenerator
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Any, Literal
+from typing import Any, Generic, Literal, TypeVar
+from urllib.parse import quote
 
-from ._claims import Claims
-from ._http import Request, new_key, segment
-from ._lease import content
+from ._messages import WAIT_MAX, Answer, Request, change, content
+from ._names import Name, Pairs, lock_name, pairs, segment
+from ._retries import ask
 from ._schema import LockBody, PushedBody
-from ._time import Duration, millis, seconds
-
-AnyClient = Claims[Any, Any, Any]
+from ._servers import Servers
+from ._steps import Spawner, Steps
+from ._time import Duration, millis, seconds, timeout_seconds
 
 _POLL = 5.0
+View = TypeVar("View")
 
 
 @dataclass(frozen=True)
@@ -24,72 +26,159 @@ class Leader:
     value: str | None
 
 
-async def push(
-    self: AnyClient,
+@dataclass(frozen=True)
+class Holder:
+    """One of the clients that hold a lock."""
+
+    name: str
+    fence: int
+    mode: str
+
+
+@dataclass(frozen=True)
+class LockState:
+    """A lock at one moment. `state` is `held`, `free`, `kept` or `delayed`."""
+
+    name: str
+    state: str
+    holders: tuple[Holder, ...]
+    waiting: int
+
+    @property
+    def locked(self) -> bool:
+        """Whether any client holds the lock."""
+        return bool(self.holders)
+
+    @property
+    def holder(self) -> str | None:
+        """The name of the first holder."""
+        return self.holders[0].name if self.holders else None
+
+
+def push(
+    servers: Servers,
+    spawner: Spawner,
     queue: str,
     data: str | bytes,
     *,
-    channel: str | None = None,
+    channel: Pairs | None = None,
     replace: bool = False,
     delay: Duration = 0,
     priority: int | None = None,
     retry: Literal["front", "back"] | None = None,
     attempts: int | Literal["none"] | None = None,
-) -> str:
+) -> Steps[str]:
     """Adds an item to the channel with the pairs `channel`, and returns its number."""
     fields = {
         "data_hex": (data.encode() if isinstance(data, str) else data).hex(),
-        "channel": channel,
+        "channel": pairs("channel", channel),
         "replace": replace,
         "delay": millis(seconds("delay", delay)),
         "priority": priority,
         "retry": retry,
         "attempts": attempts,
     }
-    path = f"{self._servers.root}/queues/{segment(queue)}/items"
-    answer = await self._servers.ask(Request("POST", path, fields, key=new_key()))
-    pushed: PushedBody = answer.body
+    path = f"{servers.root}/queues/{segment(queue)}/items"
+    pushed: PushedBody = (yield from ask(servers, change("POST", path, fields), spawner)).body
     return pushed["item"]
 
 
-async def set_limit(self: AnyClient, name: str, *, group: str, max: int | None) -> None:
+def set_limit(
+    servers: Servers, spawner: Spawner, name: str, *, group: Pairs, max: int | None
+) -> Steps[None]:
     """Adds a limit of `max` claims for each value of `group`, or changes it. `None` counts."""
-    fields = {"group": group, "max": "none" if max is None else max}
-    await self._servers.ask(Request("PUT", _limit_path(self, name), fields, key=new_key()))
+    fields = {"group": pairs("group", group), "max": "none" if max is None else max}
+    yield from ask(servers, change("PUT", _limit_path(servers, name), fields), spawner)
 
 
-async def remove_limit(self: AnyClient, name: str) -> None:
+def remove_limit(servers: Servers, spawner: Spawner, name: str) -> Steps[None]:
     """Removes a limit."""
-    await self._servers.ask(Request("DELETE", _limit_path(self, name), key=new_key()))
+    yield from ask(servers, change("DELETE", _limit_path(servers, name), {}), spawner)
 
 
-async def leader(self: AnyClient, name: str) -> Leader | None:
+def leader(servers: Servers, spawner: Spawner, name: Name) -> Steps[Leader | None]:
     """The present leader of an election."""
-    answer = await self._servers.ask(Request("GET", self._servers.lock_path(name)))
-    return _leader(answer.body)
+    return leader_of((yield from _read(servers, spawner, lock_name(name))).body)
 
 
-async def observe(self: AnyClient, name: str) -> AsyncGenerator[Leader | None, None]:
-    """Yields the present leader, and then each change. It may skip a short one."""
-    known: list[Leader | None] = []
-    while True:
-        answer = await self._servers.ask(Request("GET", self._servers.lock_path(name)))
-        leader = _leader(answer.body)
-        if known != [leader]:
-            known = [leader]
-            yield leader
-        # The lock is read again even without an event, since this server may be cut off.
-        fields = {"lock": name, "since": answer.index, "wait": millis(_POLL)}
-        path = f"{self._servers.root}/events"
-        await self._servers.ask(Request("GET", path, fields, wait=_POLL, silence=_POLL + 1))
+def inspect(servers: Servers, spawner: Spawner, name: Name) -> Steps[LockState]:
+    """The holders of a lock, and how many claims wait for it."""
+    return state_of((yield from _read(servers, spawner, lock_name(name))).body)
 
 
-def _limit_path(client: AnyClient, name: str) -> str:
+def request(
+    servers: Servers,
+    spawner: Spawner,
+    method: str,
+    path: str,
+    fields: Mapping[str, object] | None = None,
+    *,
+    token: str | None = None,
+    headers: Mapping[str, str] | None = None,
+) -> Steps[dict[str, Any]]:
+    """Sends any request of the HTTP API that has a JSON answer, with the usual retries.
+
+    `path` begins with `/v1`, and does not get the client's zone. `token` is a lock token.
+    """
+    if not path.startswith("/") or "?" in path:
+        raise ValueError(f"{path!r} must begin with /, and its parameters belong in `fields`")
+    method, path, fields = method.upper(), quote(path, safe="/%:"), fields or {}
+    raw = Request(method, path, fields, token)
+    if method != "GET":
+        raw = change(method, path, fields, token)
+    raw.headers = headers or {}
+    wait, wait_ms = fields.get("wait"), fields.get("wait_ms")
+    if isinstance(wait, int | float):  # the servers read a bare number as milliseconds
+        wait_ms = wait
+    if isinstance(wait_ms, int | float):
+        raw.poll = wait_ms / 1000
+    elif isinstance(wait, str):
+        raw.poll = min(timeout_seconds("wait", wait), WAIT_MAX)
+    body: dict[str, Any] = (yield from ask(servers, raw, spawner)).body
+    return body
+
+
+class Watch(Generic[View]):
+    """Follows what `view` makes of a lock."""
+
+    def __init__(self, servers: Servers, name: Name, view: Callable[[LockBody], View]) -> None:
+        self._servers, self._name, self._view = servers, lock_name(name), view
+        self._known: list[View] = []
+        self._index: str | None = None
+
+    def next(self, spawner: Spawner) -> Steps[View]:
+        """Returns the present view at the first call, and later the next one that differs."""
+        servers = self._servers
+        while True:
+            # The lock is read again even without an event, since this server may be cut off.
+            if self._known:
+                fields = {"lock": self._name, "since": self._index, "wait": millis(_POLL)}
+                events = Request("GET", f"{servers.root}/events", fields, poll=_POLL)
+                yield from ask(servers, events, spawner)
+            answer = yield from _read(servers, spawner, self._name)
+            self._index, view = answer.index, self._view(answer.body)
+            if self._known != [view]:
+                self._known = [view]
+                return view
+
+
+def _read(servers: Servers, spawner: Spawner, name: str) -> Steps[Answer]:
+    return ask(servers, Request("GET", servers.lock_path(name)), spawner)
+
+
+def _limit_path(servers: Servers, name: str) -> str:
     """The path of a limit, or of the override `LIMIT/OVERRIDE`."""
-    return f"{client._servers.root}/limits/" + "/overrides/".join(map(segment, name.split("/", 1)))
+    return f"{servers.root}/limits/" + "/overrides/".join(map(segment, name.split("/", 1)))
 
 
-def _leader(lock: LockBody) -> Leader | None:
+def state_of(lock: LockBody) -> LockState:
+    """What `inspect` and `watch` show of a lock."""
+    holders = (Holder(one["holder"], one["fence"], one["mode"]) for one in lock["holders"])
+    return LockState(lock["lock"], lock["state"], tuple(holders), lock["waiting"])
+
+
+def leader_of(lock: LockBody) -> Leader | None:
+    """What `leader` and `observe` show of a lock."""
     if not lock["holders"]:
         return None
     holder, card = lock["holders"][0], lock.get("written")

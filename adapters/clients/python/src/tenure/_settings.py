@@ -1,9 +1,11 @@
 """Where the servers are and how the client proves itself, from arguments and the environment."""
 
 import contextlib
+import functools
 import ipaddress
 import os
 import re
+import socket
 import ssl
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -86,9 +88,25 @@ def trusting(ca: str | os.PathLike[str]) -> ssl.SSLContext:
         text = Path(ca).expanduser().read_text("utf-8-sig")
         if not text.strip():
             raise ValueError("it is empty")
-        return ssl.create_default_context(cadata=text)
+        return tls_context(text)
     except (OSError, ValueError, TypeError) as error:
         raise ValueError(f"{os.fspath(ca)} is not a file with a certificate: {error}") from None
+
+
+@functools.lru_cache(maxsize=16)
+def tls_context(authorities: str | None) -> ssl.SSLContext:
+    """One context for the same authorities, so that clients can share their connections."""
+    return ssl.create_default_context(cadata=authorities)
+
+
+def default_holder() -> str:
+    """The host and the process, within the servers' limit of 128 bytes."""
+    return f"{_host()}:{os.getpid()}"
+
+
+@functools.cache
+def _host() -> str:
+    return socket.gethostname().encode(errors="replace")[:110].decode(errors="ignore")
 
 
 class ApiKey:

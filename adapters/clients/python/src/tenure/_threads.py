@@ -1,53 +1,57 @@
-"""The client for threads. It runs the client for asyncio in a background thread."""
+"""The blocking client, for threads and greenlets."""
 
-import asyncio
 import functools
-import threading
-from collections.abc import Callable, Coroutine, Iterator
-from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
+import inspect
+from collections.abc import Callable, Iterator
+from typing import Concatenate, Literal, ParamSpec, TypeVar, overload
 
 from . import _requests
-from ._asyncio import innermost
-from ._claims import Claims, ClaimSpec, finish, leave
+from ._claims import BaseClaim, Block, place
+from ._client import BaseClient
 from ._errors import NotAcquired
-from ._http import Pool
-from ._lease import LOOK_EVERY, Held, HeldItem, Lease
-from ._loop import Call, Loop
-from ._requests import AnyClient, Leader
+from ._grants import ClaimSpec
+from ._held import Held, HeldItem
+from ._names import Name
+from ._requests import Leader, LockState, Watch
+from ._servers import Servers
+from ._steps import Result, Spawner, Steps
+from ._thread_runtime import Cancellation, Cancelled, Flag, current, start_thread
 from ._time import Duration, now, timeout_seconds
+from ._timer import TICK
 
 Arguments = ParamSpec("Arguments")
-Result = TypeVar("Result")
 
 
 class Lock(Held):
     """A lock that this program holds. Python cannot cancel a thread: ask, wait or be called."""
 
-    def __init__(self, lease: Lease, loop: Loop) -> None:
-        super().__init__(lease)
-        self._loop = loop
-        self._over = over = threading.Event()
-        loop.soon(lambda: lease.listen(over.set))
-
     def wait_lost(self, timeout: Duration | None = None) -> bool:
         """Sleeps until the lock is lost (true), or is released or `timeout` passes (false)."""
-        until = now() + timeout_seconds("timeout", timeout)
-        while self.held and (left := until - now()) > 0:
-            self._over.wait(min(left, self._lease.left(), LOOK_EVERY))
-        return self._lease.loss() is not None
+        lease, until, over = self._lease, now() + timeout_seconds("timeout", timeout), Flag()
+        lease.listen(over.set)
+        try:
+            while self.held and (left := until - now()) > 0:
+                over.wait(min(left, lease.left(), TICK))
+        finally:
+            lease.unlisten(over.set)
+        return lease.loss() is not None
 
     def on_lost(self, callback: Callable[[], object]) -> None:
         """Calls `callback` in a thread of its own when the lock is lost, or if it was."""
+        lease = self._lease
 
-        def watch() -> None:
-            if self.wait_lost():
+        def on_end() -> None:
+            if lease.loss() and not start_thread(callback, "tenure-on-lost"):
                 callback()
 
-        threading.Thread(target=watch, name="tenure-on-lost", daemon=True).start()
+        if lease.is_inherited():
+            on_end()
+        else:
+            lease.listen(on_end)
 
     def release(self) -> None:
         """Releases the lock. An item goes back to its queue, and counts no attempt."""
-        self._loop.run(finish(self._lease, None))
+        current().finish(self._end("release"))
 
 
 class Item(Lock, HeldItem):
@@ -55,11 +59,11 @@ class Item(Lock, HeldItem):
 
     def done(self) -> None:
         """Removes the item. Raises `LockLost` if a worker will get it again."""
-        self._loop.run(finish(self._lease, "done"))
+        current().finish(self._end("done"))
 
     def fail(self) -> None:
         """Reports a failed attempt."""
-        self._loop.run(finish(self._lease, "fail"))
+        current().finish(self._end("fail"))
 
 
 class Leadership(Lock):
@@ -67,7 +71,7 @@ class Leadership(Lock):
 
     def proclaim(self, value: str) -> None:
         """Publishes another value."""
-        self._loop.run(self._lease.write({"value": value}))
+        current().run(self._lease.write(value))
 
     def resign(self) -> None:
         """Gives up the lead."""
@@ -77,85 +81,114 @@ class Leadership(Lock):
 Granted = TypeVar("Granted", bound=Lock)
 
 
-class Claim(Generic[Granted]):
-    """A claim for `with`. If the lock is lost, the end of the block raises `LockLost`."""
+class Claim(BaseClaim[Granted]):
+    """A claim for `with`, for `acquire` and `release`, or to decorate a function.
+
+    If the lock is lost, the end of the block raises `LockLost`.
+    """
 
     def __init__(self, spec: ClaimSpec, kind: type[Granted]) -> None:
-        self._spec, self._kind = spec, kind
-        self._mutex = threading.Lock()
-        self._blocks: dict[object, list[Granted]] = {}
-        self._calls: set[Call[Lease]] = set()
-        self._is_cancelled = False
+        super().__init__(spec, kind)
+        self._cancellation = Cancellation()
 
-    def acquire(self) -> Granted:
-        """Waits for the grant, which the caller must release."""
-        loop = Loop.current()
-        cancelled = NotAcquired("cancelled", "the claim was cancelled")
-        with self._mutex:
-            if self._is_cancelled:
-                raise cancelled
-            call = Call(loop, self._spec.obtain())
-            self._calls.add(call)
-        try:
-            return self._kind(call.result(undo=Lease.end), loop)
-        except asyncio.CancelledError:
-            raise cancelled from None
-        finally:
-            with self._mutex:
-                self._calls.remove(call)
+    @overload
+    def acquire(self, blocking: Literal[True] = True, timeout: None = None) -> Granted: ...
+
+    @overload
+    def acquire(
+        self, blocking: bool = True, timeout: Duration | None = None
+    ) -> Granted | Literal[False]: ...
+
+    def acquire(
+        self, blocking: bool = True, timeout: Duration | None = None
+    ) -> Granted | Literal[False]:
+        """Waits for the grant, which the caller must release.
+
+        With `blocking=False` or a `timeout`, it returns `False` instead of raising `NotAcquired`.
+        """
+        return self._cancellable(self._acquire(current(), blocking, timeout))
+
+    def release(self) -> None:
+        """Releases the last grant that this thread got from `acquire`, or else the only one."""
+        if lock := self._to_release(current().caller()):
+            lock.release()
+
+    def locked(self) -> bool:
+        """Asks whether any client holds the lock."""
+        return self.holder() is not None
+
+    def holder(self) -> str | None:
+        """Asks for the name of the lock's holder, or of the first of several."""
+        return current().run(self._holder(current()))
 
     def cancel(self) -> None:
         """Makes present and later waits of other threads raise `NotAcquired`. A grant stays."""
-        with self._mutex:
-            if not self._is_cancelled:
-                self._is_cancelled = True
-                for call in self._calls:
-                    call.cancel()
+        self._cancellation.set()
+
+    def _cancellable(self, steps: Steps[Result]) -> Result:
+        try:
+            if self._cancellation.is_set:
+                raise Cancelled
+            return current().run(steps, self._cancellation)
+        except Cancelled:
+            raise NotAcquired("cancelled", "the claim was cancelled") from None
 
     def __enter__(self) -> Granted:
-        lock = self.acquire()
-        with self._mutex:
-            self._blocks.setdefault(threading.get_ident(), []).append(lock)
+        runtime, where = current(), place()
+        lock = self._cancellable(self._obtain(runtime, self._spec.wait, is_block=True))
+        self._blocks[Block(lock, where, runtime.caller())] = None
         return lock
 
     def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
-        with self._mutex:
-            lock = innermost(self._blocks, threading.get_ident())
-        if not lock._lease.is_inherited():
-            lock._loop.run(leave(lock._lease, isinstance(lock, Item), error))
-        elif error is None:
-            lock.check()
+        runtime = current()
+        runtime.finish(self._take_block(place(), runtime.caller()).lock._leave(error))
+
+    def __call__(self, function: Callable[Arguments, Result]) -> Callable[Arguments, Result]:
+        """Makes each call of `function` a block of this claim."""
+        if inspect.iscoroutinefunction(function):
+            raise TypeError("use a claim of AsyncClient to decorate a coroutine function")
+        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+            raise TypeError("a generator runs after its call has returned: use `with` inside it")
+
+        @functools.wraps(function)
+        def locked(*args: Arguments.args, **named: Arguments.kwargs) -> Result:
+            # A claim that outlives the call would keep a lock whose block a signal has cut short.
+            claim = Claim(self._spec, self._kind)
+            claim._cancellation = self._cancellation
+            with claim:
+                return function(*args, **named)
+
+        return locked
 
 
 def _blocking(
-    method: Callable[Concatenate[AnyClient, Arguments], Coroutine[Any, Any, Result]],
+    operation: Callable[Concatenate[Servers, Spawner, Arguments], Steps[Result]],
 ) -> Callable[Concatenate["Client", Arguments], Result]:
-    def blocking(self: "Client", /, *args: Arguments.args, **named: Arguments.kwargs) -> Result:
-        return Loop.current().run(method(self, *args, **named))
+    def method(self: "Client", /, *args: Arguments.args, **named: Arguments.kwargs) -> Result:
+        runtime = current()
+        return runtime.run(operation(self._servers, runtime, *args, **named))
 
-    return functools.update_wrapper(blocking, method, ("__name__", "__doc__"))
+    method.__name__, method.__doc__ = operation.__name__, operation.__doc__
+    return method
 
 
-class Client(Claims[Claim[Lock], Claim[Item], Claim[Leadership]]):
+class Client(BaseClient[Claim[Lock], Claim[Item], Claim[Leadership]]):
     """A client for any number of threads. It needs no closing."""
 
     push = _blocking(_requests.push)
     set_limit = _blocking(_requests.set_limit)
     remove_limit = _blocking(_requests.remove_limit)
     leader = _blocking(_requests.leader)
+    inspect = _blocking(_requests.inspect)
+    request = _blocking(_requests.request)
 
-    def observe(self, name: str) -> Iterator[Leader | None]:
+    def observe(self, name: Name) -> Iterator[Leader | None]:
         """Yields the present leader, and then each change. It may skip a short one."""
-        loop, leaders = Loop.current(), _requests.observe(self, name)
+        return _follow(Watch(self._servers, name, _requests.leader_of))
 
-        async def following() -> Leader | None:
-            return await anext(leaders)
-
-        while True:
-            yield loop.run(following())
-
-    def _pool(self) -> Pool:
-        return Loop.current().pool
+    def watch(self, name: Name) -> Iterator[LockState]:
+        """Yields the present state of a lock, and then each change. It may skip a short one."""
+        return _follow(Watch(self._servers, name, _requests.state_of))
 
     def _for_lock(self, spec: ClaimSpec) -> Claim[Lock]:
         return Claim(spec, Lock)
@@ -165,3 +198,8 @@ class Client(Claims[Claim[Lock], Claim[Item], Claim[Leadership]]):
 
     def _for_lead(self, spec: ClaimSpec) -> Claim[Leadership]:
         return Claim(spec, Leadership)
+
+
+def _follow(watch: Watch[Result]) -> Iterator[Result]:
+    while True:
+        yield current().run(watch.next(current()))

@@ -1,5 +1,6 @@
 """Durations, and the clock by which leases count."""
 
+import functools
 import math
 import re
 import sys
@@ -35,14 +36,21 @@ def now() -> float:
 def seconds(name: str, duration: Duration) -> float:
     """Reads the argument `name`."""
     if isinstance(duration, str):
-        text = duration.strip().lower()
-        if text != "0" and not re.fullmatch(f"(?:{_PART})+", text):
-            raise ValueError(f"{name}={duration!r} needs a number and a unit: 250ms, 30s, 1m30s")
-        return sum(float(number) * _UNITS[unit] for number, unit in re.findall(_PART, text))
+        return _parse(name, duration)
     value = duration.total_seconds() if isinstance(duration, timedelta) else duration
-    if isinstance(value, bool) or not 0 <= value < math.inf:
+    if not hasattr(value, "__float__"):
+        raise TypeError(f"{name}={duration!r} must be text, a number of seconds or a timedelta")
+    if isinstance(value, bool) or not 0 <= float(value) < math.inf:
         raise ValueError(f"{name}={duration!r} must be a finite time of 0 or more seconds")
-    return value
+    return float(value)
+
+
+@functools.lru_cache(maxsize=64)
+def _parse(name: str, duration: str) -> float:
+    text = duration.strip().lower()
+    if text != "0" and not re.fullmatch(f"(?:{_PART})+", text):
+        raise ValueError(f"{name}={duration!r} needs a number and a unit: 250ms, 30s, 1m30s")
+    return sum(float(number) * _UNITS[unit] for number, unit in re.findall(_PART, text))
 
 
 def timeout_seconds(name: str, duration: Duration | None) -> float:

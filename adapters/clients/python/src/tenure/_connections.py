@@ -1,0 +1,216 @@
+"""The blocking transport: `http.client` on sockets that all clients of a process share.
+
+`http.client` writes and parses the messages. urllib3 and httpx need more time for a request than
+the whole client may use, and cannot resume a wait for an answer after a timeout. gevent patches
+the sockets, so this module must look them up at each use.
+"""
+
+import contextlib
+import errno
+import functools
+import http.client
+import io
+import socket
+import ssl
+from collections import deque
+from typing import Any
+from urllib.parse import urlsplit
+
+from ._settings import tls_context
+from ._steps import IDLE_MAX, Failed, Response, Send, not_http, untrusted
+from ._time import now
+
+_IDLE_CONNECTIONS_MAX = 64
+# Each change of a socket's timeout is a system call, so it may be off by so much.
+_TIMEOUT_SLACK = 0.01
+
+
+class _Writer(http.client.HTTPConnection):
+    """Collects a request, so that its head and body leave in one packet."""
+
+    written = b""
+
+    def send(self, data: Any) -> None:
+        self.written += data
+
+
+class _Reader(io.RawIOBase):
+    """An answer whose first bytes have been received."""
+
+    def __init__(self, first: bytes, connection: "_Connection") -> None:
+        self._first, self._connection = first, connection
+        self._deadline = now() + connection.answer_timeout
+
+    def makefile(self, mode: str) -> io.BufferedReader:
+        return io.BufferedReader(self)
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        if not self._first:
+            self._first = self._connection.receive(self._deadline - now())
+        data, self._first = self._first[: len(buffer)], self._first[len(buffer) :]
+        buffer[: len(data)] = data
+        return len(data)
+
+
+@functools.lru_cache(maxsize=64)
+def _parts(url: str) -> tuple[bool, str, int, str]:
+    parts = urlsplit(url)
+    is_tls = parts.scheme == "https"
+    return is_tls, parts.hostname or "", parts.port or (443 if is_tls else 80), parts.path
+
+
+class _Connection:
+    """A socket to one server."""
+
+    def __init__(self, send: Send) -> None:
+        self.socket: socket.socket | None = None
+        is_tls, host, port, _ = _parts(send.url)
+        self.socket = socket.create_connection((host, port), send.timeout)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if is_tls:
+            context = send.tls or tls_context(None)
+            self.socket = context.wrap_socket(self.socket, server_hostname=host)
+        self._timeout = self.answer_timeout = send.timeout
+        self.idle_since = 0.0
+
+    def _within(self, seconds: float) -> "socket.socket":
+        assert self.socket, "only its exchange closes a connection that is in use"
+        if abs(seconds - self._timeout) > _TIMEOUT_SLACK:
+            self._timeout = max(seconds, 0.001)
+            self.socket.settimeout(self._timeout)
+        return self.socket
+
+    def send(self, data: bytes, seconds: float) -> None:
+        self.answer_timeout = seconds
+        self._within(seconds).sendall(data)
+
+    def receive(self, seconds: float) -> bytes:
+        return self._within(seconds).recv(16384)
+
+    def close(self) -> None:
+        if self.socket:
+            self.socket.close()
+
+    __del__ = close
+
+
+class Exchange:
+    """A request that has been sent."""
+
+    def __init__(self, connection: _Connection, method: str, idle: deque[_Connection]) -> None:
+        self._connection: _Connection | None = connection
+        self._method, self._idle = method, idle
+        self._is_interrupted = False
+
+    def receive(self, seconds: float) -> Response | None:
+        """Returns `None` if the answer does not begin in time."""
+        connection = self._connection
+        assert connection, "an exchange has one answer"
+        try:
+            try:
+                first = connection.receive(seconds)
+            except OSError as error:
+                if _is_timeout(error):
+                    return None
+                raise
+            if not first:
+                raise Failed("the connection was closed")
+            reader: Any = _Reader(first, connection)
+            with http.client.HTTPResponse(reader, method=self._method) as response:
+                response.begin()
+                content = response.read()
+        except (OSError, http.client.HTTPException) as error:
+            raise _failure(error) from None
+        self._connection = None
+        if response.will_close or self._is_interrupted:
+            connection.close()
+        else:
+            connection.idle_since = now()
+            self._idle.append(connection)
+        return Response(response.status, response.headers.get("Lock-Index"), content)
+
+    def interrupt(self) -> None:
+        """Makes `receive` return, from another thread or a signal handler."""
+        self._is_interrupted = True
+        connection = self._connection
+        if connection and connection.socket:
+            with contextlib.suppress(OSError):
+                connection.socket.shutdown(socket.SHUT_RDWR)
+
+    def close(self) -> None:
+        """Closes the connection, unless the answer has been received."""
+        connection, self._connection = self._connection, None
+        if connection:
+            connection.close()
+
+
+class Pool:
+    """The idle connections of a process. It needs no mutex, since deques are atomic."""
+
+    def __init__(self) -> None:
+        self._idle: dict[tuple[str, object], deque[_Connection]] = {}
+
+    def send(self, send: Send) -> Exchange:
+        """Connects if necessary, and sends the request."""
+        is_tls, host, port, prefix = _parts(send.url)
+        writer = _Writer(host, port)
+        writer.default_port = 443 if is_tls else 80
+        writer.putrequest(send.method, prefix + send.target)
+        for name, value in send.headers.items():
+            writer.putheader(name, value)
+        if send.body or send.method not in ("GET", "DELETE"):
+            writer.putheader("Content-Length", str(len(send.body or b"")))
+        writer.endheaders(send.body)
+        key = (send.url, send.tls)
+        if (idle := self._idle.get(key)) is None:
+            idle = self._idle.setdefault(key, deque(maxlen=_IDLE_CONNECTIONS_MAX))
+        try:
+            connection = _reusable(idle, send) or _Connection(send)
+            connection.send(writer.written, send.timeout)
+        except OSError as error:
+            raise _failure(error) from None
+        return Exchange(connection, send.method, idle)
+
+
+def _reusable(idle: deque[_Connection], send: Send) -> _Connection | None:
+    try:
+        connection = idle.pop()
+    except IndexError:
+        return None
+    if send.needs_new_connection or now() - connection.idle_since > IDLE_MAX:
+        idle.clear()
+        return None
+    return connection
+
+
+def _is_timeout(error: Exception) -> bool:
+    """Whether a socket's timeout has passed. Raises the error if it is the program's own."""
+    if not isinstance(error, TimeoutError) or error.errno is not None:
+        return False
+    # A signal handler that enforces a time limit often raises `TimeoutError`, too.
+    trace = error.__traceback__
+    while trace and trace.tb_next:
+        trace = trace.tb_next
+    module = trace.tb_frame.f_globals.get("__name__", "") if trace else ""
+    if module != __name__ and module.partition(".")[0] not in (
+        "socket",
+        "ssl",
+        "gevent",
+        "eventlet",
+    ):
+        raise error
+    return True
+
+
+def _failure(error: Exception) -> Exception:
+    if isinstance(error, ssl.SSLCertVerificationError):
+        return untrusted(error)
+    if isinstance(error, http.client.BadStatusLine | http.client.LineTooLong):
+        return not_http()
+    if _is_timeout(error):
+        return Failed("no answer", "timeout")
+    is_refused = isinstance(error, OSError) and error.errno == errno.ECONNREFUSED
+    return Failed(str(error) or type(error).__name__, "refused" if is_refused else "other")

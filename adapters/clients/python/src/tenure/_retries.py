@@ -1,0 +1,233 @@
+"""Sends a request to one server after another until one knows the outcome.
+
+This is "Send a request" and "Wait for a lock" of docs/RETRIES.md.
+"""
+
+import math
+import random
+
+from ._errors import Unavailable, refusal
+from ._messages import FIRST_TIMEOUT, Answer, Request, decode
+from ._servers import TIMEOUT_MAX, Check, Server, Servers
+from ._settings import Address
+from ._steps import Exchange, Failed, Receive, Response, Send, Sleep, Spawner, Steps, log
+from ._time import now
+
+_PAUSE_MIN, _PAUSE_MAX = 0.05, 0.5
+_CHECK_AFTER = 2.0
+_CHECK_POLL = 0.25
+_RECONNECT_MIN, _RECONNECT_MAX = 5.0, 20.0
+# The least time that a waiting claim's new connection gets before the old one is closed.
+_OVERLAP = 0.25
+_NO_SERVER = "no server listens (set `urls` or TENURE_URLS, or run `tenure serve --dev`)"
+
+
+def ask(servers: Servers, request: Request, spawner: Spawner) -> Steps[Answer]:
+    """Returns a successful answer, or raises the server's refusal or `Unavailable`."""
+    return _Attempts(servers, request, spawner).run()
+
+
+class _Attempts:
+    """The attempts of one request."""
+
+    def __init__(self, servers: Servers, request: Request, spawner: Spawner) -> None:
+        self._servers, self._request, self._spawner = servers, request, spawner
+        self._timeout = servers.first_timeout(request.timeout)
+        self._patient_since = now() + request.poll
+        self._reconnect_after = _RECONNECT_MIN
+        self._traceparent = servers.traceparent and servers.traceparent()
+        # After a failure, the idle connections may be broken too.
+        self._needs_new_connection = False
+        self._failures: dict[Server, Failed] = {}
+
+    def _left(self) -> float:
+        """The time until the request fails."""
+        request = self._request
+        if request.deadline:
+            return request.deadline() - now()
+        since = min(self._patient_since, request.waits_until or math.inf)
+        return since + self._servers.patience - now()
+
+    def run(self) -> Steps[Answer]:
+        servers, request = self._servers, self._request
+        turn, tried, pause, retry_after = servers.preferred, 0, _PAUSE_MIN, 0.0
+        # The index is read before the clock: one from after a long pause would let a copy pass.
+        while (index := servers.index) and self._left() > 0 and now() < request.last_attempt:
+            server = servers.all[turn]
+            try:
+                answer = yield from self._at_either_port(server, index)
+            except Failed as failure:
+                if failure.kind == "late" and servers.index != index:
+                    continue
+                self._on_failure(server, failure)
+                retry_after = max(retry_after, failure.retry_after)
+            else:
+                servers.preferred = turn
+                if answer.status >= 400:
+                    raise refusal(answer.body)
+                return answer
+            following = (turn + 1) % len(servers.all)
+            if servers.preferred == turn:
+                servers.preferred = following
+            turn, tried = following, tried + 1
+            if self._all_failed("rejected") and not request.deadline:
+                break
+            if tried % len(servers.all) == 0:
+                seconds = max(pause * random.uniform(0.5, 1), min(retry_after, self._timeout))
+                yield Sleep(max(min(seconds, self._left()), 0))
+                pause, retry_after = min(2 * pause, _PAUSE_MAX), 0
+        what = _NO_SERVER if self._all_failed("refused") else "no server served the request"
+        why = (f"{at.address.url}: {self._failures.get(at, 'not asked')}" for at in servers.all)
+        raise Unavailable("unavailable", f"{what}: {'; '.join(why)}")
+
+    def _on_failure(self, server: Server, failure: Failed) -> None:
+        request = self._request
+        log.info("%s %s%s failed: %s", request.method, server.address.url, request.path, failure)
+        # A copy has no traceback, which would refer to the frames of the program, and its locks.
+        self._failures[server] = Failed(str(failure), failure.kind)
+        self._needs_new_connection = True
+        if failure.kind == "timeout":
+            self._timeout = min(2 * self._timeout, TIMEOUT_MAX)
+
+    def _all_failed(self, kind: str) -> bool:
+        count = sum(failure.kind == kind for failure in self._failures.values())
+        return count == len(self._servers.all)
+
+    def _at_either_port(self, server: Server, index: str) -> Steps[Answer]:
+        """Until one of a server's two ports has answered, either may be the HTTP port."""
+        address = server.address
+        try:
+            return (yield from self._attempt(server, address.url, index))
+        except Failed as first:
+            is_wrong = first.kind == "not-http" or (first.kind == "refused" and address.is_lowered)
+            if not is_wrong or not address.fallback:
+                raise
+            try:
+                return (yield from self._attempt(server, address.fallback, index))
+            except Failed as second:
+                if second.kind not in ("refused", "not-http"):
+                    raise
+            raise
+
+    def _attempt(self, server: Server, url: str, index: str) -> Steps[Answer]:
+        servers, request = self._servers, self._request
+        sent = now()
+        timeout = max(min(self._timeout, self._left()), 0.001)
+        if request.waits_until is not None:
+            response = yield from self._wait(server, url, index, request.waits_until)
+        else:
+            exchange: Exchange = yield self._send(url, index, timeout)
+            try:
+                response = yield Receive(exchange, sent + request.poll + timeout - now())
+            finally:
+                exchange.close()
+        if response is None:
+            raise Failed("no answer", "timeout")
+        servers.index = response.index or servers.index
+        if response.index and server.address.fallback:
+            server.address = Address(url)
+        if response.status < 500:
+            server.answered = now()
+        if request.waits_until is None and not request.poll:
+            servers.round_trip = now() - sent
+        return Answer(response.status, decode(request, response), response.index, sent)
+
+    def _send(self, url: str, index: str, timeout: float) -> Send:
+        servers, request = self._servers, self._request
+        target, body = request.encode()
+        headers = {}
+        if servers.api_key:
+            headers["Authorization"] = f"Bearer {servers.api_key.current()}"
+        if request.token:
+            headers["Lock-Token"] = request.token
+        if request.key:
+            headers["Idempotency-Key"] = request.key
+            # A late copy of a release is harmless, since its grant has ended.
+            if request.method != "DELETE" or not request.token:
+                headers["Sent-After"] = index
+        if self._traceparent:
+            headers["traceparent"] = self._traceparent
+        if body:
+            headers["Content-Type"] = "application/json"
+        headers.update(request.headers)
+        is_new = self._needs_new_connection
+        return Send(url, servers.tls, request.method, target, headers, body, timeout, is_new)
+
+    def _wait(self, server: Server, url: str, index: str, until: float) -> Steps[Response | None]:
+        """The attempt of a waiting claim, which replaces its connection from time to time."""
+        end = max(until, now()) + min(self._timeout, self._servers.patience)
+        exchanges: list[Exchange] = [(yield self._send(url, index, self._timeout))]
+        silence = _Silence(self._servers, server, url, self._spawner)
+        try:
+            while True:
+                stop = min(now() + self._reconnect_after, end)
+                response = yield from silence.receive(exchanges[0], stop)
+                if response or stop == end:
+                    return response
+                self._reconnect_after = min(2 * self._reconnect_after, _RECONNECT_MAX)
+                self._needs_new_connection = True
+                exchanges.append((yield self._send(url, self._servers.index, self._timeout)))
+                overlap = min(max(_OVERLAP, 4 * self._servers.round_trip), self._timeout)
+                response = yield Receive(exchanges[1], overlap)
+                if response:
+                    return response
+                exchanges.pop(0).close()
+        finally:
+            for exchange in exchanges:
+                exchange.close()
+            self._patient_since = max(self._patient_since, min(silence.healthy_until, now()))
+
+
+class _Silence:
+    """Tells the silence of a healthy server from that of a frozen one."""
+
+    def __init__(self, servers: Servers, server: Server, url: str, spawner: Spawner) -> None:
+        self._servers, self._server, self._url, self._spawner = servers, server, url, spawner
+        self._check_at = now() + _CHECK_AFTER
+        self._check: Check | None = None
+        self.healthy_until = -math.inf
+
+    def receive(self, exchange: Exchange, stop: float) -> Steps[Response | None]:
+        """Waits for the answer until `stop`. Raises `Failed` if the server fails a check."""
+        while True:
+            wake = now() + _CHECK_POLL if self._check else self._check_at
+            response: Response | None = yield Receive(exchange, min(wake, stop) - now())
+            if response or now() >= stop:
+                return response
+            self._look()
+
+    def _look(self) -> None:
+        server, check = self._server, self._check
+        if check and not check.has_passed:
+            if check.has_passed is False or now() > check.deadline:
+                raise Failed("it is not ready, or does not answer")
+        elif check or now() < server.answered + _CHECK_AFTER:
+            self._check = None
+            self._check_at = self.healthy_until = server.answered + _CHECK_AFTER
+        else:
+            timeout = self._servers.first_timeout(FIRST_TIMEOUT)
+            began = now()
+            mine = Check(began + timeout + _CHECK_POLL)
+            if server.check.has_passed is not None or server.check.deadline < began:
+                server.check = mine
+                self._spawner.spawn(self._run_check(mine, timeout))
+            self._check = server.check
+
+    def _run_check(self, check: Check, timeout: float) -> Steps[None]:
+        servers, response = self._servers, None
+        key = servers.api_key  # for a proxy that refuses requests without one
+        headers = {"Authorization": f"Bearer {key.current()}"} if key else {}
+        send = Send(self._url, servers.tls, "GET", "/readyz", headers, None, timeout, False)
+        try:
+            exchange: Exchange = yield send
+            try:
+                response = yield Receive(exchange, timeout)
+            finally:
+                exchange.close()
+        except Failed as failure:
+            log.info("GET %s/readyz failed: %s", self._url, failure)
+        has_passed = response is not None and response.status < 500
+        if response and has_passed:
+            self._server.answered = now()
+            servers.index = response.index or servers.index  # or a new connection would be `late`
+        check.has_passed = has_passed

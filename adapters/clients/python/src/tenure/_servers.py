@@ -1,0 +1,68 @@
+"""What a client knows of its servers."""
+
+import math
+import os
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+
+from ._names import segment
+from ._settings import Address, ApiKey, addresses, bare, trusting, variable
+
+TIMEOUT_MAX = 20.0
+
+
+@dataclass(slots=True)
+class Check:
+    """A `GET /readyz`, which all claims that wait at the server share."""
+
+    deadline: float
+    has_passed: bool | None = None
+
+
+@dataclass(slots=True, eq=False)
+class Server:
+    """One server. `answered` is the time of its last answer with a status below 500."""
+
+    address: Address
+    answered: float = -math.inf
+    check: Check = field(default_factory=lambda: Check(-math.inf, True))
+
+
+class Servers:
+    """The servers of a cluster. Threads share it without a mutex: any mix of values is safe."""
+
+    def __init__(
+        self,
+        urls: str | Sequence[str] | None,
+        api_key: str | None,
+        ca: str | os.PathLike[str] | None,
+        zone: str | None,
+        patience: float,
+        traceparent: Callable[[], str | None] | None,
+    ) -> None:
+        api_key = api_key or variable("TENURE_API_KEY")
+        ca = ca or variable("TENURE_CA")
+        zone = bare(zone or variable("TENURE_ZONE") or "")
+        self.all = [Server(address) for address in addresses(urls, has_ca=bool(ca))]
+        self.urls = tuple(server.address.url for server in self.all)
+        self.root = f"/v1/zones/{segment(zone)}" if zone else "/v1"
+        # Clients with the same scope mean the same lock by a name.
+        self.scope = (frozenset(self.urls), zone or "default")
+        self.api_key = ApiKey(api_key) if api_key else None
+        self.tls = trusting(ca) if ca else None
+        self.patience = patience
+        self.traceparent = traceparent
+        # The position in `all` of the server that gets the next request.
+        self.preferred = 0
+        # The `Lock-Index` of the last answer, by which the servers refuse a late copy.
+        self.index = "0"
+        # How long the last answered attempt took, waits apart.
+        self.round_trip = 0.0
+
+    def lock_path(self, name: str) -> str:
+        """The path of a lock, for a result of `lock_name`."""
+        return f"{self.root}/locks/{segment(name)}"
+
+    def first_timeout(self, usual: float) -> float:
+        """The timeout of a first attempt, which is longer on a slow network."""
+        return min(max(usual, 2 * self.round_trip), TIMEOUT_MAX)

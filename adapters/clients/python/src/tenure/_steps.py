@@ -1,0 +1,108 @@
+"""What the core asks of a transport.
+
+The core decides, and does no I/O. Its operations are generators that yield these steps. A runtime
+performs each step, and sends its result or throws its exception into the generator.
+"""
+
+import logging
+import ssl
+from collections.abc import Generator
+from dataclasses import dataclass
+from typing import Any, Literal, Protocol, TypeVar
+
+log = logging.getLogger("tenure")
+
+# A server closes a connection that is idle for 60 s.
+IDLE_MAX = 50.0
+# How long a client that closes, or a program that exits, waits for releases in the background.
+CLOSE_WAIT = 5.0
+
+
+class Exchange(Protocol):
+    """A request on one connection."""
+
+    def close(self) -> None:
+        """Closes the connection, unless the answer has been received."""
+
+
+@dataclass(slots=True)
+class Send:
+    """Starts a request. The result is an `Exchange`."""
+
+    url: str
+    tls: ssl.SSLContext | None
+    method: str
+    target: str
+    headers: dict[str, str]
+    body: bytes | None
+    timeout: float
+    needs_new_connection: bool
+
+
+@dataclass(slots=True)
+class Receive:
+    """Waits for the answer. The result is a `Response`, or `None`: the exchange then stays open."""
+
+    exchange: Any
+    seconds: float
+
+
+@dataclass(slots=True)
+class Sleep:
+    """Pauses."""
+
+    seconds: float
+
+
+@dataclass(slots=True)
+class Join:
+    """Waits until a job of `Runtime.spawn` has ended, at most for `seconds`."""
+
+    job: Any
+    seconds: float
+
+
+@dataclass(slots=True)
+class Response:
+    """What the core needs of an HTTP response. `index` is its `Lock-Index`."""
+
+    status: int
+    index: str | None
+    content: bytes
+
+
+class Failed(Exception):
+    """An attempt did not tell the outcome of its request."""
+
+    def __init__(
+        self,
+        why: str,
+        kind: Literal["refused", "not-http", "rejected", "late", "timeout", "other"] = "other",
+        retry_after: float = 0,
+    ) -> None:
+        """`rejected` is a failure that every retry at this server would meet again."""
+        super().__init__(why)
+        self.kind = kind
+        self.retry_after = retry_after
+
+
+def untrusted(error: Exception) -> Failed:
+    """The failure for a certificate that could not be verified."""
+    return Failed(f"{error}; `ca` or TENURE_CA names the cluster's ca.crt", "rejected")
+
+
+def not_http() -> Failed:
+    """The failure for a port that speaks another protocol, as the native port does."""
+    return Failed("its answer is not HTTP: check the port", "not-http")
+
+
+Result = TypeVar("Result")
+Step = Send | Receive | Sleep | Join
+Steps = Generator[Step, Any, Result]
+
+
+class Spawner(Protocol):
+    """Runs operations in the background."""
+
+    def spawn(self, steps: Steps[None], *, is_cleanup: bool = False) -> object:
+        """Starts a job. A client that closes waits for one that `is_cleanup`."""

@@ -1,0 +1,209 @@
+"""Runs the core in the calling thread, and its background work in daemon threads.
+
+Signal handlers, finalizers and the exit of the interpreter can run while any thread is at any
+line. So nothing here holds a mutex, and every wait for another thread has a timeout.
+"""
+
+import atexit
+import contextlib
+import math
+import os
+import sys
+import threading
+from collections.abc import Callable
+from typing import Any
+
+from ._connections import Pool
+from ._endings import CLEANUP_WAIT
+from ._lease import Lease
+from ._steps import CLOSE_WAIT, Join, Receive, Result, Send, Sleep, Step, Steps, log
+from ._time import now
+from ._timer import Timer
+
+
+class Flag:
+    """Wakes one waiting thread. Unlike `threading.Event`, a signal handler may set it."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._lock.acquire()
+
+    def set(self) -> None:
+        """Ends the present or the next wait."""
+        with contextlib.suppress(RuntimeError):
+            self._lock.release()
+
+    def wait(self, seconds: float) -> bool:
+        """Returns whether the flag was set, and clears it."""
+        return self._lock.acquire(timeout=-1 if seconds == math.inf else max(seconds, 0))
+
+
+class Cancelled(BaseException):
+    """Interrupts an operation whose `Cancellation` is set."""
+
+
+class Cancellation:
+    """Ends the waits of other threads."""
+
+    def __init__(self) -> None:
+        self.is_set = False
+        self._wakers: set[Callable[[], None]] = set()
+
+    def set(self) -> None:
+        """Ends present and later waits."""
+        self.is_set = True
+        for wake in self._wakers.copy():
+            wake()
+
+    def during(self, wait: Callable[[float], Result], seconds: float, wake: Any) -> Result:
+        """Calls `wait`, which `wake` ends early."""
+        self._wakers.add(wake)
+        try:
+            if self.is_set:
+                raise Cancelled
+            return wait(seconds)
+        finally:
+            self._wakers.discard(wake)
+
+
+class Threads:
+    """The connections and the timer of one process."""
+
+    def __init__(self) -> None:
+        self._pid = os.getpid()
+        self._pool = Pool()
+        self._timer = Timer()
+        self._timer_thread: dict[None, threading.Thread] = {}
+        self._tick_now = Flag()
+        self._cleanups: set[Flag] = set()
+
+    def run(
+        self,
+        steps: Steps[Result],
+        cancellation: Cancellation | None = None,
+        deadline: float = math.inf,
+    ) -> Result:
+        """Performs the steps of an operation. After `deadline` it is closed with `Cancelled`."""
+        try:
+            step = next(steps)
+            while deadline == math.inf or _shorten(step, deadline - now()):
+                try:
+                    if cancellation and cancellation.is_set and not isinstance(step, Join):
+                        raise Cancelled
+                    result = self._perform(step, cancellation)
+                except BaseException as error:
+                    step = steps.throw(error)
+                else:
+                    step = steps.send(result)
+            raise Cancelled
+        except StopIteration as stop:
+            value: Result = stop.value
+            return value
+        finally:
+            steps.close()
+
+    def _perform(self, step: Step, cancellation: Cancellation | None) -> object:
+        if isinstance(step, Send):
+            return self._pool.send(step)
+        if isinstance(step, Receive):
+            exchange = step.exchange
+            if cancellation:
+                return cancellation.during(exchange.receive, step.seconds, exchange.interrupt)
+            return exchange.receive(step.seconds)
+        if isinstance(step, Sleep):
+            flag = Flag()
+            return (cancellation or Cancellation()).during(flag.wait, step.seconds, flag.set)
+        return step.job.wait(step.seconds)
+
+    def finish(self, steps: Steps[None]) -> None:
+        """Runs the end of a lease, which in a finalizer must delay neither timer nor exit."""
+        if self._timer_thread.get(None) is threading.current_thread():
+            self.spawn(steps, is_cleanup=True)
+        elif sys.is_finalizing():
+            self.spawn(steps)
+        else:
+            self.run(steps)
+
+    def spawn(self, steps: Steps[None], *, is_cleanup: bool = False) -> Flag:
+        """Runs an operation in a new thread. Without one, it gets a moment in this thread."""
+        ended = Flag()
+
+        def work(deadline: float = math.inf) -> None:
+            try:
+                self.run(steps, None, deadline)
+            except Cancelled:
+                pass
+            except Exception:
+                log.exception("an operation in the background failed")
+            finally:
+                self._cleanups.discard(ended)
+                ended.set()
+
+        if is_cleanup:
+            self._cleanups.add(ended)
+        if not start_thread(work, "tenure"):
+            work(now() + CLEANUP_WAIT)
+        return ended
+
+    def caller(self) -> object:
+        """The running thread. With gevent it stands for the greenlet."""
+        return threading.current_thread()
+
+    def watch(self, lease: Lease) -> None:
+        """Adds a lease to the timer, whose thread starts with the first one."""
+        if self._timer.add(lease):
+            self._tick_now.set()
+        if not self._timer_thread and not start_thread(self._keep_time, "tenure-timer"):
+            log.warning("cannot start a thread, so the lock %s is not renewed", lease.grant["lock"])
+
+    def unwatch(self, lease: Lease) -> None:
+        """Removes a lease from the timer."""
+        self._timer.remove(lease)
+
+    def _keep_time(self) -> None:
+        # The thread registers itself: a signal can interrupt its starter, and several may start.
+        thread = threading.current_thread()
+        if self._timer_thread.setdefault(None, thread) is thread:
+            while self._pid == os.getpid():  # a greenlet lives on in a forked child
+                self._timer.tick(self)
+                self._tick_now.wait(self._timer.next_tick - now())
+
+    def wait_for_cleanups(self) -> None:
+        """Gives the releases and withdrawals in the background a moment."""
+        deadline = now() + CLOSE_WAIT
+        for ended in self._cleanups.copy():
+            ended.wait(deadline - now())
+
+
+def _shorten(step: Step, left: float) -> bool:
+    """Fits a step into the time that is left. Returns whether any is."""
+    if isinstance(step, Send):
+        step.timeout = min(step.timeout, left)
+    else:
+        step.seconds = min(step.seconds, left)
+    return left > 0
+
+
+def start_thread(work: Callable[[], object], name: str) -> bool:
+    """Starts a daemon thread, unless the interpreter exits or the system has none left."""
+    if sys.is_finalizing():
+        return False
+    try:
+        threading.Thread(target=work, name=name, daemon=True).start()
+    except RuntimeError:
+        return False
+    return True
+
+
+_runtimes: dict[int, Threads] = {}
+
+
+def current() -> Threads:
+    """The runtime of this process. A forked child must not use its parent's connections."""
+    pid = os.getpid()
+    return _runtimes.get(pid) or _runtimes.setdefault(pid, Threads())
+
+
+atexit.register(lambda: current().wait_for_cleanups())
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_runtimes.clear)
