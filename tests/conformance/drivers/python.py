@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import logging
 import os
 import sys
 import threading
@@ -96,7 +97,7 @@ class Work:
         say({"id": id, "ok": ok})
 
     def end(self, op: str) -> bool:
-        """Lets the block end with `op`. If it is not the first, the caller must call the lock itself."""
+        """Ends the block with `op`. Returns false if an earlier request has ended it."""
         try:
             self.ending.set_result(op)
         except InvalidStateError:
@@ -253,6 +254,7 @@ async def with_asyncio() -> None:
     os._exit(0)
 
 
+logging.getLogger("tenure").setLevel(logging.ERROR)  # the cases cause many losses
 if sys.argv[1] == "threads":
     with_threads()
 else:

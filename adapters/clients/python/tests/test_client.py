@@ -16,14 +16,14 @@ import unittest
 import urllib.request
 import uuid
 from collections.abc import Callable
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
 from unittest import mock
 
 import tenure
-from tenure import _loop, _time
+from tenure import _time
 
 URL = os.environ["TENURE_URLS"]
 
@@ -197,14 +197,6 @@ class Threads(unittest.TestCase):
             until(lambda: self.view()["waiters"])
             ask(f"tickets/{self.view()['waiters'][0]['ticket']}", "DELETE")
             self.assertRaises(tenure.NotAcquired, waiting.result, 25)
-
-    def test_an_interrupted_release_goes_on(self) -> None:
-        lock, busy = self.client.lock(self.name).acquire(), threading.Event()
-        _loop.Loop.current().soon(busy.wait)
-        with mock.patch.object(Future, "result", side_effect=KeyboardInterrupt):
-            self.assertRaises(KeyboardInterrupt, lock.release)
-        busy.set()
-        until(lambda: self.view()["state"] == "free")
 
     def test_an_item_follows_its_block(self) -> None:
         self.client.push(self.name, b"\xff\0", attempts=1)

@@ -7,9 +7,10 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
 from typing import Any, Concatenate, Literal, ParamSpec, Self, TypeVar, overload
 
 from . import _requests
-from ._claims import BaseClaim, Block, place
+from ._claims import BaseClaim, Block
 from ._client import BaseClient
 from ._errors import LockLost
+from ._frames import place
 from ._grants import ClaimSpec
 from ._held import Held, HeldItem
 from ._lease import Lease

@@ -1,14 +1,13 @@
 """What the claims of both clients have in common: they know which grant a caller means."""
 
-import sys
 import weakref
 from collections.abc import Callable
 from dataclasses import dataclass
-from types import CodeType, FrameType
 from typing import Generic, Literal, TypeVar
 
 from . import _nesting
 from ._errors import Deadlock, NotAcquired
+from ._frames import Place, Scope
 from ._grants import ClaimSpec, obtain
 from ._held import Held
 from ._lease import Runtime
@@ -17,22 +16,6 @@ from ._steps import Steps
 from ._time import Duration, timeout_seconds
 
 Granted = TypeVar("Granted", bound=Held)
-# One run of a function. The frame itself would keep the function's variables alive.
-Place = tuple[int, CodeType] | None
-_DELEGATES = ("__enter__", "__exit__", "__aenter__", "__aexit__")
-
-
-def place() -> Place:
-    """Where the `with` statement runs that is entering or leaving a claim.
-
-    Its thread would not identify it: frameworks resume a generator on any thread of a pool.
-    """
-    frame: FrameType | None = sys._getframe(2)
-    while frame and (
-        frame.f_code.co_name in _DELEGATES or frame.f_globals.get("__name__") == "contextlib"
-    ):
-        frame = frame.f_back
-    return frame and (id(frame), frame.f_code)
 
 
 @dataclass(slots=True, eq=False)
@@ -40,7 +23,7 @@ class Block(Generic[Granted]):
     """An open `with` block."""
 
     lock: Granted
-    place: Place
+    place: Place | None
     caller: object
     close: Callable[[], bool] | None = None
     """With asyncio: stops a loss from cancelling the body, and tells whether only a loss did."""
@@ -56,7 +39,9 @@ class BaseClaim(Generic[Granted]):
         self._acquired: dict[Granted, object] = {}
         self._releasers: weakref.WeakSet[object] | None = None
 
-    def _obtain(self, runtime: Runtime, wait: float, is_block: bool) -> Steps[Granted]:
+    def _obtain(
+        self, runtime: Runtime, wait: float, is_block: bool, scope: Scope | None = None
+    ) -> Steps[Granted]:
         spec, caller = self._spec, runtime.caller()
         if outer := _nesting.enclosing(spec, wait, caller):
             lock = self._kind(outer._lease, outer._first or outer)
@@ -76,7 +61,7 @@ class BaseClaim(Generic[Granted]):
                 raise
         # Another thread may release the result of `acquire`, so a wait for it is no mistake.
         if is_block or spec.reentrant:
-            _nesting.record(spec, lock, caller)
+            _nesting.record(spec, lock, caller, scope)
         return lock
 
     def _acquire(
@@ -122,7 +107,7 @@ class BaseClaim(Generic[Granted]):
             raise RuntimeError("release() needs an earlier acquire() of this claim")
         return None
 
-    def _take_block(self, where: Place, caller: object) -> Block[Granted]:
+    def _take_block(self, where: Place | None, caller: object) -> Block[Granted]:
         """Removes the block that is ending."""
         blocks = list(self._blocks)
         if len(blocks) != 1:

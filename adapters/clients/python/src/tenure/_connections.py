@@ -1,8 +1,8 @@
 """The blocking transport: `http.client` on sockets that all clients of a process share.
 
-`http.client` writes and parses the messages. urllib3 and httpx need more time for a request than
-the whole client may use, and cannot resume a wait for an answer after a timeout. gevent patches
-the sockets, so this module must look them up at each use.
+`http.client` writes and parses the messages. urllib3 and httpx add more processor time to a request
+than the whole client may use. Nor can they go on waiting for an answer after a timeout, as a
+waiting claim must. gevent patches the sockets, so this module looks them up at each use.
 """
 
 import contextlib
@@ -10,6 +10,7 @@ import errno
 import functools
 import http.client
 import io
+import re
 import socket
 import ssl
 from collections import deque
@@ -23,6 +24,7 @@ from ._time import now
 _IDLE_CONNECTIONS_MAX = 64
 # Each change of a socket's timeout is a system call, so it may be off by so much.
 _TIMEOUT_SLACK = 0.01
+_HEADERS = re.compile(rb"\r\n(lock-index|content-length|transfer-encoding|connection): *([^\r]*)")
 
 
 class _Writer(http.client.HTTPConnection):
@@ -53,6 +55,22 @@ class _Reader(io.RawIOBase):
         data, self._first = self._first[: len(buffer)], self._first[len(buffer) :]
         buffer[: len(data)] = data
         return len(data)
+
+
+def _plain(data: bytes) -> Response | None:
+    """Reads the usual answer: a success that has arrived whole, and leaves its connection open.
+
+    `http.client` reads headers with the parser for e-mail, which would take a third of a cycle.
+    """
+    head, _, content = data.partition(b"\r\n\r\n")
+    if not content or not head.startswith(b"HTTP/1.1 200 "):
+        return None
+    found = _HEADERS.findall(head.lower())
+    headers = dict(found)
+    index, length = headers.pop(b"lock-index", None), headers.pop(b"content-length", None)
+    if index is None or length != b"%d" % len(content) or len(found) != 2:
+        return None
+    return Response(200, index.decode("latin-1"), content)
 
 
 @functools.lru_cache(maxsize=64)
@@ -118,19 +136,24 @@ class Exchange:
                 raise
             if not first:
                 raise Failed("the connection was closed")
-            reader: Any = _Reader(first, connection)
-            with http.client.HTTPResponse(reader, method=self._method) as response:
-                response.begin()
-                content = response.read()
+            response, is_reusable = _plain(first), True
+            if not response:
+                reader: Any = _Reader(first, connection)
+                with http.client.HTTPResponse(reader, method=self._method) as parsed:
+                    parsed.begin()
+                    response = Response(
+                        parsed.status, parsed.getheader("Lock-Index"), parsed.read()
+                    )
+                is_reusable = not parsed.will_close
         except (OSError, http.client.HTTPException) as error:
             raise _failure(error) from None
         self._connection = None
-        if response.will_close or self._is_interrupted:
+        if not is_reusable or self._is_interrupted:
             connection.close()
         else:
             connection.idle_since = now()
             self._idle.append(connection)
-        return Response(response.status, response.headers.get("Lock-Index"), content)
+        return response
 
     def interrupt(self) -> None:
         """Makes `receive` return, from another thread or a signal handler."""
@@ -202,6 +225,7 @@ def _is_timeout(error: Exception) -> bool:
         "eventlet",
     ):
         raise error
+    error.__traceback__ = None  # gevent raises one object again and again, with all its frames
     return True
 
 

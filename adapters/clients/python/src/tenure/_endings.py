@@ -31,13 +31,21 @@ class Ending:
     def __init__(self, lease: Lease) -> None:
         self._lease = lease
         self._calls: dict[Verb, _Call] = {}
-        # Whether nothing is left to send: the grant is gone, or another program has it.
+        self._is_detached = False
+        # Whether nothing is left to send.
         self.is_settled = False
+
+    def detach(self) -> None:
+        """Leaves the lease to another holder."""
+        self._is_detached = self.is_settled = True
+        self._lease.stop()
 
     def call(self, verb: Verb) -> Steps[None]:
         """Ends the lease at the holder's call. Only `done` fails after a loss."""
         lease, calls = self._lease, self._calls
         lease.refuse_in_child()
+        if self._is_detached:
+            raise self._too_late(verb, "detach")
         lease.stop()
         if verb in calls and calls[verb].has_succeeded:
             return
@@ -56,13 +64,13 @@ class Ending:
         else:
             yield from self._in_foreground(verb)
 
-    def _too_late(self, verb: Verb, earlier: Verb) -> TenureError:
+    def _too_late(self, verb: Verb, earlier: str) -> TenureError:
         name = self._lease.grant["lock"]
-        return TenureError("ended", f"{verb}() cannot follow {earlier}() on the item of {name}")
+        return TenureError("ended", f"{verb}() cannot follow {earlier}() on the lock {name}")
 
     def leave(self, is_item: bool, error: BaseException | None) -> Steps[None]:
         """Ends the lease after its block, or repeats a call that got no answer in the block."""
-        lease, was_ended = self._lease, self._lease.is_ended
+        lease = self._lease
         lease.stop()
         if self.is_settled or lease.is_inherited():
             return
@@ -72,7 +80,9 @@ class Ending:
             verb = list(self._calls)[-1]
         elif is_item and (is_lost or not is_interrupted):
             verb = "fail" if is_lost or error else "done"
-        if is_lost or is_interrupted or (was_ended and error):
+        if self._calls and (is_lost or error):  # the program has waited for this call before
+            lease.runtime.spawn(self._send_and_log(verb), is_cleanup=True)
+        elif is_lost or is_interrupted:
             yield from self._in_background(verb)
         elif verb == "done" or (error is None and lease.left() == math.inf):
             yield from self._in_foreground(verb)  # no ttl makes up for a failure of these
@@ -125,7 +135,9 @@ class Ending:
         call = self._current(verb)
         method, suffix = ("DELETE", "") if verb == "release" else ("POST", f":{verb}")
         request = Request(method, lease.path + suffix, {}, lease.grant["token"], call.key)
-        request.last_attempt = min(call.began + KEY_LIFETIME, deadline)
+        request.last_attempt = call.began + KEY_LIFETIME
+        if deadline < now() + lease.servers.patience:
+            request.deadline = lambda: deadline
         try:
             answer = yield from ask(lease.servers, request, lease.runtime)
         except LockLost:

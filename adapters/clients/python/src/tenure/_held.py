@@ -61,8 +61,7 @@ class Held:
         self.check()
         if len(self._entries) > 1:
             raise TenureError("entered", f"the lock {self.name} is entered more than once")
-        self._ending.is_settled = True
-        self._lease.stop()
+        self._ending.detach()
         return self.token
 
     def _is_open(self) -> bool:

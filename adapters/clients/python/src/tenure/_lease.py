@@ -57,7 +57,7 @@ class Lease:
         self._until = self._deadline(sent, grant.get("remaining_ms"))
         self._loss: str | None = None
         self._owner: weakref.ref[object] | None = None
-        self._is_started = self._is_silenced = self._is_renewing = False
+        self._is_started = self._has_notified = self._is_renewing = False
         self._listeners: list[Callable[[], object]] = []
 
     def _deadline(self, sent: float, *limits_ms: int | None) -> float:
@@ -86,7 +86,7 @@ class Lease:
     def listen(self, listener: Callable[[], object]) -> None:
         """Calls `listener` once, when the lease is lost or ended."""
         self._listeners.append(listener)
-        if self._is_silenced:
+        if self._has_notified:
             self._notify()
 
     def unlisten(self, listener: Callable[[], object]) -> None:
@@ -95,9 +95,9 @@ class Lease:
             self._listeners.remove(listener)
 
     def _notify(self) -> None:
-        self._is_silenced = True
+        self._has_notified = True
         self.runtime.unwatch(self)
-        while self._listeners:
+        while self._listeners and not self.is_inherited():
             try:
                 listener = self._listeners.pop()
             except IndexError:  # another thread has taken it
@@ -120,7 +120,7 @@ class Lease:
     def _set_alarm(self) -> None:
         is_planned = self._owner is not None and not self._is_renewing
         self.alarm = min(self._until, self._sent + self._ttl / 3 if is_planned else math.inf)
-        if self.alarm < math.inf and not self._is_silenced:
+        if self.alarm < math.inf and not self._has_notified:
             self.runtime.watch(self)
 
     def on_alarm(self) -> bool:
@@ -174,7 +174,7 @@ class Lease:
         """Tells the holder of a loss. Releases nothing, since its work may still go on."""
         if not self.is_ended:
             self.record_loss(why)
-            if not self._is_silenced:
+            if not self._has_notified and not self.is_inherited():
                 log.warning("lost the lock %s: %s", self.grant["lock"], self._loss)
         self._notify()
 
@@ -184,7 +184,7 @@ class Lease:
 
     def stop(self) -> None:
         """Ends the renewals. A lease that is not lost by now is not lost later."""
-        if self.loss() and not self.is_inherited():
+        if self.loss():
             self.lose("it was not renewed")
         self.is_ended = True
         self._notify()

@@ -40,7 +40,7 @@ class Request:
     last_attempt: float = math.inf
     """No attempt starts after this time."""
     deadline: Callable[[], float] | None = None
-    """For a renewal: the time at which it fails, in place of the client's patience."""
+    """The time at which it fails, in place of the client's patience."""
     waits_until: float | None = None
     """For a claim that waits: the end of its wait."""
     poll: float = 0

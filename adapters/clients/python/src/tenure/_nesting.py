@@ -1,7 +1,7 @@
 """Finds a claim that would wait for its own caller, and re-enters a lock on request.
 
-A claim is nested if its context and its thread or task are those of the open block. Either alone
-would not do: a new task inherits the context, and a thread of a pool serves many contexts.
+A claim is nested if it comes from the task of the open block, or from its thread and its scope.
+The context only stores the blocks: a new task inherits it, and a thread of a pool may keep it.
 """
 
 import math
@@ -10,6 +10,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 
 from ._errors import Deadlock
+from ._frames import Scope, is_inside
 from ._grants import ClaimSpec
 from ._held import Held
 
@@ -21,16 +22,17 @@ class _Entry:
     spec: ClaimSpec
     lock: weakref.ref[Held]
     caller: weakref.ref[object]
+    scope: Scope | None
 
 
 _entries: ContextVar[tuple[_Entry, ...]] = ContextVar("tenure", default=())
 
 
-def record(spec: ClaimSpec, lock: Held, caller: object) -> None:
+def record(spec: ClaimSpec, lock: Held, caller: object, scope: Scope | None) -> None:
     """Notes that the caller's further claims are nested in this lock, as long as it is held."""
     if spec.names:
         kept = (old for old in _entries.get() if (held := old.lock()) and held.held)
-        _entries.set((*kept, _Entry(spec, weakref.ref(lock), weakref.ref(caller))))
+        _entries.set((*kept, _Entry(spec, weakref.ref(lock), weakref.ref(caller), scope)))
 
 
 def enclosing(spec: ClaimSpec, wait: float, caller: object) -> Held | None:
@@ -43,6 +45,8 @@ def enclosing(spec: ClaimSpec, wait: float, caller: object) -> Held | None:
             continue
         common = wanted.intersection(outer.names)
         if not common or outer.servers.scope != spec.servers.scope:
+            continue
+        if entry.scope and not is_inside(entry.scope):
             continue
         if spec.permits or outer.permits:
             if spec.capacity == outer.capacity:  # the servers refuse any other mix at once

@@ -168,14 +168,16 @@ class _Attempts:
                 self._needs_new_connection = True
                 exchanges.append((yield self._send(url, self._servers.index, self._timeout)))
                 overlap = min(max(_OVERLAP, 4 * self._servers.round_trip), self._timeout)
-                response = yield Receive(exchanges[1], overlap)
-                if response:
-                    return response
+                early: Response | None = yield Receive(exchanges[1], overlap)
+                if early:
+                    return early
                 exchanges.pop(0).close()
         finally:
             for exchange in exchanges:
                 exchange.close()
-            self._patient_since = max(self._patient_since, min(silence.healthy_until, now()))
+            # Not from the last check: a short patience, or a suspend, would leave no retry.
+            if silence.was_healthy:
+                self._patient_since = now()
 
 
 class _Silence:
@@ -185,7 +187,7 @@ class _Silence:
         self._servers, self._server, self._url, self._spawner = servers, server, url, spawner
         self._check_at = now() + _CHECK_AFTER
         self._check: Check | None = None
-        self.healthy_until = -math.inf
+        self.was_healthy = False
 
     def receive(self, exchange: Exchange, stop: float) -> Steps[Response | None]:
         """Waits for the answer until `stop`. Raises `Failed` if the server fails a check."""
@@ -202,8 +204,8 @@ class _Silence:
             if check.has_passed is False or now() > check.deadline:
                 raise Failed("it is not ready, or does not answer")
         elif check or now() < server.answered + _CHECK_AFTER:
-            self._check = None
-            self._check_at = self.healthy_until = server.answered + _CHECK_AFTER
+            self._check, self.was_healthy = None, True
+            self._check_at = server.answered + _CHECK_AFTER
         else:
             timeout = self._servers.first_timeout(FIRST_TIMEOUT)
             began = now()

@@ -11,14 +11,13 @@ import os
 import sys
 import threading
 from collections.abc import Callable
-from typing import Any
 
 from ._connections import Pool
 from ._endings import CLEANUP_WAIT
 from ._lease import Lease
 from ._steps import CLOSE_WAIT, Join, Receive, Result, Send, Sleep, Step, Steps, log
 from ._time import now
-from ._timer import Timer
+from ._timer import TICK, Timer
 
 
 class Flag:
@@ -55,15 +54,22 @@ class Cancellation:
         for wake in self._wakers.copy():
             wake()
 
-    def during(self, wait: Callable[[float], Result], seconds: float, wake: Any) -> Result:
+    def during(
+        self, wait: Callable[[float], Result], seconds: float, wake: Callable[[], None]
+    ) -> Result:
         """Calls `wait`, which `wake` ends early."""
         self._wakers.add(wake)
         try:
-            if self.is_set:
-                raise Cancelled
-            return wait(seconds)
+            if not self.is_set:
+                result = wait(seconds)
+                if not self.is_set:
+                    return result
+        except Exception:
+            if not self.is_set:
+                raise
         finally:
             self._wakers.discard(wake)
+        raise Cancelled
 
 
 class Threads:
@@ -165,7 +171,11 @@ class Threads:
         thread = threading.current_thread()
         if self._timer_thread.setdefault(None, thread) is thread:
             while self._pid == os.getpid():  # a greenlet lives on in a forked child
-                self._timer.tick(self)
+                try:
+                    self._timer.tick(self)
+                except Exception:
+                    log.exception("the timer of the locks failed, and goes on")
+                    self._timer.next_tick = now() + TICK
                 self._tick_now.wait(self._timer.next_tick - now())
 
     def wait_for_cleanups(self) -> None:

@@ -6,9 +6,10 @@ from collections.abc import Callable, Iterator
 from typing import Concatenate, Literal, ParamSpec, TypeVar, overload
 
 from . import _requests
-from ._claims import BaseClaim, Block, place
+from ._claims import BaseClaim, Block
 from ._client import BaseClient
 from ._errors import NotAcquired
+from ._frames import place, scope
 from ._grants import ClaimSpec
 from ._held import Held, HeldItem
 from ._names import Name
@@ -135,7 +136,9 @@ class Claim(BaseClaim[Granted]):
 
     def __enter__(self) -> Granted:
         runtime, where = current(), place()
-        lock = self._cancellable(self._obtain(runtime, self._spec.wait, is_block=True))
+        lock = self._cancellable(
+            self._obtain(runtime, self._spec.wait, is_block=True, scope=scope())
+        )
         self._blocks[Block(lock, where, runtime.caller())] = None
         return lock
 
