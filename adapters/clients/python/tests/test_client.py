@@ -1,19 +1,15 @@
-"""What only the Python client has. tests/conformance/run starts it, with TENURE_URLS."""
+"""Settings, locks and items. As a program it runs all tests of this folder, with TENURE_URLS."""
 
 import asyncio
 import http.server
+import importlib.metadata
 import importlib.resources
-import json
 import os
-import signal
 import socket
-import subprocess
 import sys
 import tempfile
 import threading
-import time
 import unittest
-import urllib.request
 import uuid
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -23,36 +19,9 @@ from typing import Any
 from unittest import mock
 
 import tenure
+import tenure.testing
+from support import URL, WithClient, ask, force, suspended, until
 from tenure import _time
-
-URL = os.environ["TENURE_URLS"]
-
-
-def ask(path: str, method: str | None = None, **fields: object) -> Any:
-    body = json.dumps(fields).encode() if fields else None
-    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    with direct.open(urllib.request.Request(f"{URL}/v1/{path}", body, method=method)) as answer:
-        return json.load(answer)
-
-
-def force(lock: tenure.Lock | tenure.AsyncLock) -> None:
-    ask(f"locks/{lock.name}:force-unlock", fence=lock.fence, hard=True, reason="test")
-
-
-def until(look: Callable[[], object]) -> None:
-    """Gives up before a ticket or a lock with the default ttl would end by itself."""
-    end = time.monotonic() + 25
-    while not look():
-        assert time.monotonic() < end, "it did not happen"
-        time.sleep(0.05)
-
-
-def suspended(seconds: float) -> "mock._patch[Any]":
-    """Shows the clocks of a machine that was suspended."""
-    clock = time.clock_gettime
-    return mock.patch(
-        "time.clock_gettime", lambda kind: clock(kind) + seconds * (kind == time.CLOCK_BOOTTIME)
-    )
 
 
 def urls(*given: str, **variables: str) -> tuple[str, ...]:
@@ -99,6 +68,30 @@ class Settings(unittest.TestCase):
     def test_the_installed_package_has_types(self) -> None:
         self.assertTrue(importlib.resources.files(tenure).joinpath("py.typed").is_file())
 
+    def test_the_installed_package_has_its_manual_and_licences(self) -> None:
+        package = importlib.metadata.distribution("tenure")
+        self.assertIn("# Tenure for Python", package.read_text("METADATA") or "")
+        for licence in ("LICENSE-APACHE", "LICENSE-MIT"):
+            self.assertTrue(package.read_text(f"licenses/{licence}"))
+
+    def test_an_argument_of_another_type_is_named(self) -> None:
+        lock: Any = tenure.Client().lock
+        self.assertRaisesRegex(TypeError, "name of a lock", lock, 7)
+        self.assertRaisesRegex(TypeError, "name of a lock", lock, b"a")
+        self.assertRaisesRegex(TypeError, "ttl=", lock, "a", ttl=[1])
+        self.assertRaisesRegex(TypeError, "limits has 'a': None", lock, "a", limits={"a": None})
+
+    def test_a_temporary_server_replaces_the_settings_while_it_runs(self) -> None:
+        with mock.patch.dict(os.environ, TENURE_ZONE="prod"):
+            with tenure.testing.server() as url:
+                client = tenure.Client(patience=0.1)
+                with tenure.Client().lock("a"):
+                    self.assertEqual(client.urls, (url,))
+            self.assertEqual((os.environ["TENURE_ZONE"], os.environ["TENURE_URLS"]), ("prod", URL))
+        self.assertRaises(tenure.Unavailable, client.inspect, "a")
+        with self.assertRaisesRegex(RuntimeError, "did not start"), tenure.testing.server("false"):
+            pass
+
 
 class Ports(unittest.TestCase):
     def test_either_port_serves_in_either_variable(self) -> None:
@@ -114,54 +107,19 @@ class Ports(unittest.TestCase):
                     self.assertGreater(lock.fence, 0)
 
 
-class LateCopies(unittest.TestCase):
-    def test_each_attempt_of_a_change_names_the_index_of_the_last_answer(self) -> None:
-        seen: list[tuple[str, str]] = []
-
-        class Server(http.server.BaseHTTPRequestHandler):
-            def do_POST(self) -> None:
-                self.rfile.read(int(self.headers["Content-Length"]))
-                seen.append((self.headers["Sent-After"], self.headers["Idempotency-Key"]))
-                is_late = len(seen) == 1
-                self.send_response(412 if is_late else 200)
-                self.send_header("Lock-Index", str(40 + len(seen)))
-                self.end_headers()
-                body = {"code": "late", "detail": "late"} if is_late else {"item": "1"}
-                self.wfile.write(json.dumps(body).encode())
-
-            def log_message(self, *_: object) -> None:
-                pass
-
-        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Server))
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        self.addCleanup(server.shutdown)
-        client = tenure.Client(f"127.0.0.1:{server.server_port}")
-        client.push("mails", "a")
-        client.push("mails", "b")
-        self.assertEqual([index for index, _ in seen], ["0", "41", "42"])
-        self.assertEqual(seen[0][1], seen[1][1])
-
-
-class Threads(unittest.TestCase):
-    def setUp(self) -> None:
-        self.client, self.name = tenure.Client(), uuid.uuid4().hex
-
-    def view(self) -> Any:
-        return ask(f"locks/{self.name}")
-
-    def program(self, text: str) -> subprocess.Popen[str]:
-        head = "import os, signal, tenure\nsignal.signal(signal.SIGINT, signal.default_int_handler)"
-        command = [sys.executable, "-c", f"{head}\nname = '{self.name}'\n{text}"]
-        program = self.enterContext(subprocess.Popen(command, stderr=subprocess.PIPE, text=True))
-        self.addCleanup(program.kill)
-        return program
-
+class Threads(WithClient):
     def test_an_exception_passes_and_releases(self) -> None:
         with self.assertRaises(KeyError), self.client.lock(self.name) as lock:
             raise KeyError
         self.assertEqual(self.view()["state"], "free")
         self.assertRaises(tenure.LockLost, lock.check)
         self.assertFalse(lock.wait_lost())
+
+    def test_an_exception_after_a_loss_is_its_cause(self) -> None:
+        with self.assertRaises(tenure.LockLost) as loss, self.client.lock(self.name) as lock:
+            force(lock)
+            raise KeyError
+        self.assertIsInstance(loss.exception.__cause__, KeyError)
 
     def test_a_loss_that_only_the_release_shows_is_raised(self) -> None:
         with self.assertRaises(tenure.LockLost), self.client.lock(self.name, ttl="1h") as lock:
@@ -183,13 +141,6 @@ class Threads(unittest.TestCase):
             until(lambda: self.view()["holders"][0]["held_ms"] > 300)
             with suspended(3000):
                 until(lambda: lock._lease.left() > 3000)
-
-    def test_the_time_of_a_wait_uses_up_no_patience(self) -> None:
-        claim = tenure.Client(patience="1s").lock(self.name, ttl="1h")
-        with ThreadPoolExecutor() as threads, self.client.lock(self.name):
-            waiting = threads.submit(claim.acquire)
-            until(lambda: any(one["waiting_ms"] > 2500 for one in self.view()["waiters"]))
-        self.assertTrue(waiting.result().held)
 
     def test_a_wait_that_an_operator_ends_is_not_acquired(self) -> None:
         with ThreadPoolExecutor() as threads, self.client.lock(self.name):
@@ -242,7 +193,7 @@ class Threads(unittest.TestCase):
     def test_without_a_server_the_error_says_how_to_get_one(self) -> None:
         with socket.socket() as closed:
             closed.bind(("127.0.0.1", 0))
-            client = tenure.Client(f"127.0.0.1:{closed.getsockname()[1]}", patience=1)
+            client = tenure.Client(f"127.0.0.1:{closed.getsockname()[1]}", patience=0.3)
             self.assertRaisesRegex(tenure.Unavailable, "serve --dev", client.leader, self.name)
 
     def test_a_request_that_a_proxy_refuses_is_not_repeated(self) -> None:
@@ -274,45 +225,7 @@ class Threads(unittest.TestCase):
         with client.lock(self.name):
             file.write_text(ask(f"users/{self.name}:key", only=True)["api_key"])
         with client.lock(self.name, wait=0):
-            self.assertEqual(self.view()["holders"][0]["holder"], self.name)
-
-    def test_an_interrupted_wait_leaves_the_queue(self) -> None:
-        with self.client.lock(self.name):
-            program = self.program("tenure.Client().lock(name).acquire()")
-            until(lambda: self.view()["waiting"])
-            program.send_signal(signal.SIGINT)
-            self.assertTrue(program.communicate()[1].endswith("KeyboardInterrupt\n"))
-            until(lambda: not self.view()["waiting"])
-
-    def test_a_client_works_after_a_fork_and_exits_silently(self) -> None:
-        program = self.program(
-            "import warnings; warnings.filterwarnings('ignore', '.*fork')\n"
-            "client = tenure.Client()\n"
-            "with client.lock(name): pass\n"
-            "child = os.fork()\n"
-            "with client.lock(name): pass\n"
-            "assert not child or os.wait()[1] == 0"
-        )
-        self.assertEqual((program.communicate()[1], program.returncode), ("", 0))
-
-    def test_a_forked_child_neither_holds_nor_releases_the_lock_of_its_parent(self) -> None:
-        program = self.program(
-            "import sys, warnings; warnings.filterwarnings('ignore', '.*fork')\n"
-            "with tenure.Client().lock(name) as lock:\n"
-            "    if not os.fork(): sys.exit(lock.held)\n"
-            "    assert os.wait()[1] == 0"
-        )
-        self.assertEqual((program.communicate()[1], program.returncode), ("", 0))
-
-    def test_a_thread_that_outlives_the_main_thread_finds_servers_by_name(self) -> None:
-        program = self.program(
-            "import threading\n"
-            "def work():\n"
-            "    threading.main_thread().join()\n"
-            f"    with tenure.Client('localhost:{URL.rpartition(':')[2]}').lock(name): pass\n"
-            "threading.Thread(target=work).start()"
-        )
-        self.assertEqual((program.communicate()[1], program.returncode), ("", 0))
+            self.assertEqual(client.request("GET", "/v1/me")["user"], self.name)
 
 
 class Asyncio(unittest.IsolatedAsyncioTestCase):
@@ -323,7 +236,7 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
 
     async def test_a_loss_cancels_the_body_and_not_what_follows(self) -> None:
         with self.assertRaises(tenure.LockLost):
-            async with self.client.lock(self.name, ttl=3, renew=False):
+            async with self.client.lock(self.name, ttl=1, renew=False):
                 await asyncio.Event().wait()
         task = asyncio.current_task()
         self.assertEqual(task and task.cancelling(), 0)
@@ -356,6 +269,40 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
 
         await read(asyncio.create_task(read(None)))
 
+    async def test_a_task_cannot_wait_for_itself_but_its_child_waits(self) -> None:
+        @self.client.lock(self.name, reentrant=True)
+        async def holders() -> tuple[tenure.Holder, ...]:
+            return (await self.client.inspect(self.name)).holders
+
+        async with self.client.lock(self.name) as lock:
+            with self.assertRaises(tenure.Deadlock):
+                await self.client.lock(self.name).acquire()
+            self.assertEqual((await holders())[0].fence, lock.fence)
+            child = asyncio.create_task(holders())
+            async for state in self.client.watch(self.name):
+                if state.waiting:
+                    break
+        self.assertGreater((await child)[0].fence, lock.fence)
+
+    async def test_a_claim_is_tried_acquired_and_released(self) -> None:
+        claim = self.client.lock(self.name)
+        await asyncio.create_task(claim.acquire())
+        self.assertIs(await claim.acquire(blocking=False), False)
+        self.assertTrue(await claim.locked())
+        await claim.release()
+        self.assertIsNone(await claim.holder())
+
+    async def test_a_cancelled_release_goes_on(self) -> None:
+        lock = await self.client.lock(self.name, ttl="1h").acquire()
+        releasing = asyncio.create_task(lock.release())
+        await asyncio.sleep(0)
+        releasing.cancel()
+        await asyncio.wait([releasing])
+        await self.client.close()
+        self.assertEqual(ask(f"locks/{self.name}")["state"], "free")
+
 
 if __name__ == "__main__":
-    unittest.main()
+    unittest.main(
+        None, argv=[sys.argv[0], "discover", "-s", os.path.dirname(__file__), *sys.argv[1:]]
+    )

@@ -136,6 +136,8 @@ class Exchange:
                 raise
             if not first:
                 raise Failed("the connection was closed")
+            if not b"HTTP/".startswith(first[:5]):  # `http.client` would wait for a line end
+                raise not_http()
             response, is_reusable = _plain(first), True
             if not response:
                 reader: Any = _Reader(first, connection)
@@ -232,8 +234,6 @@ def _is_timeout(error: Exception) -> bool:
 def _failure(error: Exception) -> Exception:
     if isinstance(error, ssl.SSLCertVerificationError):
         return untrusted(error)
-    if isinstance(error, http.client.BadStatusLine | http.client.LineTooLong):
-        return not_http()
     if _is_timeout(error):
         return Failed("no answer", "timeout")
     is_refused = isinstance(error, OSError) and error.errno == errno.ECONNREFUSED

@@ -1,0 +1,199 @@
+"""The ways to use a claim, and its options."""
+
+import contextlib
+import os
+import pickle
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import tenure
+from support import WithClient, ask, suspended, until
+
+
+class OneObject(WithClient):
+    def test_a_claim_is_tried_acquired_and_released(self) -> None:
+        claim = self.client.lock(self.name)
+        self.assertRaisesRegex(RuntimeError, "earlier acquire", claim.release)
+        claim.acquire()
+        self.assertIs(claim.acquire(blocking=False), False)
+        self.assertIs(claim.acquire(timeout="1ms"), False)
+        self.assertRegex(claim.holder() or "", f":{os.getpid()}$")
+        with self.assertRaises(tenure.NotAcquired) as refused:
+            self.client.lock(self.name, wait=0).acquire()
+        self.assertEqual(pickle.loads(pickle.dumps(refused.exception)).holders, (claim.holder(),))
+        claim.release()
+        claim.release()
+        self.assertFalse(claim.locked())
+
+    def test_a_second_release_does_not_end_the_grant_of_another_thread(self) -> None:
+        claim = self.client.lock(self.name)
+        claim.acquire()
+        claim.release()
+        with ThreadPoolExecutor(1) as other:
+            lock = other.submit(claim.acquire).result()
+            self.assertRaisesRegex(RuntimeError, "other threads", claim.release)
+            self.assertTrue(lock.held)
+            other.submit(claim.release).result()
+        self.assertFalse(lock.held)
+
+    def test_a_decorated_function_runs_under_the_lock(self) -> None:
+        @self.client.lock(self.name)
+        def look(field: str) -> Any:
+            return self.view()[field]
+
+        self.assertEqual((look("state"), self.view()["state"]), ("held", "free"))
+        self.assertRaisesRegex(TypeError, "generator", self.client.lock("a"), lambda: (yield))
+
+    def test_a_cancellation_ends_an_open_wait(self) -> None:
+        claim = self.client.lock(self.name)
+        with ThreadPoolExecutor() as threads, self.client.lock(self.name):
+            waiting = threads.submit(claim.acquire)
+            until(lambda: self.view()["waiting"])
+            with suspended(60):  # it is a cancellation, although the patience has passed
+                claim.cancel()
+                self.assertRaisesRegex(tenure.NotAcquired, "cancelled", waiting.result, 25)
+
+    def test_a_block_that_ends_in_another_thread_ends_its_own_item(self) -> None:
+        claim = self.client.take(self.name)
+
+        @contextlib.contextmanager
+        def job() -> Iterator[tenure.Item]:
+            with contextlib.ExitStack() as stack:
+                yield stack.enter_context(claim)
+
+        for data in "ab":
+            self.client.push(self.name, data, channel={"job": data})
+        quick, slow = job(), job()
+        with ThreadPoolExecutor(1) as other:
+            finished, unfinished = other.submit(quick.__enter__).result(), slow.__enter__()
+        quick.__exit__(None, None, None)
+        self.assertEqual((finished.held, unfinished.held), (False, True))
+        slow.__exit__(None, None, None)
+
+    def test_an_item_has_one_outcome(self) -> None:
+        self.client.push(self.name, "a")
+        with self.client.take(self.name) as item:
+            item.release()
+            self.assertRaisesRegex(tenure.TenureError, "cannot follow release", item.done)
+        with self.client.take(self.name) as item:
+            item.done()
+            item.release()
+            self.assertRaisesRegex(tenure.TenureError, "cannot follow done", item.fail)
+
+
+class Nesting(WithClient):
+    def test_a_claim_inside_its_own_block_raises_at_once(self) -> None:
+        @contextlib.contextmanager
+        def wrapped() -> Iterator[None]:
+            with self.client.lock([self.name, f"{self.name}2"]):
+                yield
+
+        waits = {None: "deadlock", "1h": "wait-timeout"}
+        for outer in (self.client.lock(self.name), wrapped()):
+            with outer:
+                for wait, code in waits.items():
+                    with self.assertRaises(tenure.Deadlock) as refused:
+                        tenure.Client().lock(self.name, wait=wait, shared=True).acquire()
+                    self.assertEqual(refused.exception.code, code)
+
+    def test_a_released_block_does_not_count(self) -> None:
+        with self.client.lock(self.name) as first:
+            first.release()
+            with self.client.lock(self.name, reentrant=True) as second:
+                self.assertGreater(second.fence, first.fence)
+
+    def test_the_last_entry_releases(self) -> None:
+        claim = self.client.lock(self.name, reentrant=True)
+        first, second = claim.acquire(), claim.acquire()
+        first.release()
+        first.release()
+        self.assertEqual((first.held, second.held, self.view()["state"]), (False, True, "held"))
+        claim.release()
+        self.assertEqual(self.view()["state"], "free")
+
+    def test_a_re_entry_cannot_ask_for_more(self) -> None:
+        with self.client.lock(self.name, shared=True), self.client.lock(self.name, shared=True):
+            self.assertRaises(tenure.Deadlock, self.client.lock(self.name, reentrant=True).acquire)
+        with self.client.lock(self.name):
+            more = self.client.lock([self.name, f"{self.name}2"], reentrant=True)
+            self.assertRaises(tenure.Deadlock, more.acquire)
+
+    def test_permits_are_taken_again_while_there_is_room(self) -> None:
+        claim = self.client.lock(self.name, capacity=2)
+        with claim, claim:
+            self.assertRaises(tenure.Deadlock, claim.acquire)
+
+    def test_the_next_job_of_a_pool_waits_for_the_block_of_the_last(self) -> None:
+        first, second = (self.client.lock(self.name, reentrant=True) for _ in range(2))
+        with ThreadPoolExecutor(1) as pool:
+            lock = pool.submit(first.__enter__).result()
+            waiting = pool.submit(second.__enter__)
+            until(lambda: waiting.done() or self.view()["waiting"])
+            first.__exit__(None, None, None)
+        self.assertGreater(waiting.result().fence, lock.fence)
+        second.__exit__(None, None, None)
+
+
+class Options(WithClient):
+    def test_a_path_or_a_value_cannot_change_the_structure_of_a_name(self) -> None:
+        texts = ['ann", x="1', "a\\b\n", '"q"', "q", "{q=1}", "{q}", "any", "1f32", ".."]
+        names: list[tenure.Name] = [{self.name: text} for text in texts]
+        names += [tenure.path(text) for text in texts]
+        with self.client.lock([*names, "{tenant}:7", "{tenant}"]) as lock:
+            self.assertEqual(len(lock._lease.grant["all"]), len(names) + 2)
+            self.assertTrue(self.client.inspect("{q=1}").state == "free")
+            self.assertTrue(all(self.client.inspect(name).locked for name in names))
+        self.assertFalse(self.client.inspect("{tenant}:7").locked)
+
+    def test_each_of_several_locks_has_the_mode(self) -> None:
+        names = [self.name, f"{self.name}2"]
+        with self.client.lock(names, capacity=2), self.client.lock(names, capacity=2, wait=0):
+            self.assertEqual(len(self.client.inspect(names[1]).holders), 2)
+
+    def test_mappings_select_channels_and_limits(self) -> None:
+        odd = {f"k{self.name}": 'o"hara'}
+        self.client.set_limit(self.name, group=odd, max=0)
+        self.assertIs(self.client.limits(odd).acquire(blocking=False), False)
+        self.client.remove_limit(self.name)
+        self.client.push(self.name, "other")
+        self.client.push(self.name, "odd", channel=odd)
+        with self.client.take(self.name, selector=odd, wait=0) as item:
+            self.assertEqual(item.data, b"odd")
+
+    def test_a_detached_lock_is_adopted(self) -> None:
+        for ttl in (None, "1h"):
+            with self.client.lock(self.name, ttl=ttl) as first:
+                token = first.detach()
+            self.assertRaisesRegex(tenure.TenureError, "detach", first.release)
+            with self.client.adopt(self.name, token) as second:
+                self.assertEqual((second.fence, second.held), (first.fence, True))
+                with suspended(3600):
+                    self.assertEqual(second._lease.left() > 0, ttl is None)
+            self.assertRaises(tenure.LockLost, self.client.adopt(self.name, token).acquire)
+
+    def test_the_release_of_a_lost_lock_does_not_skip_its_delay(self) -> None:
+        lock = self.client.lock(self.name, lock_delay="1m", renew=False).acquire()
+        with suspended(30):
+            lock.release()
+        self.assertEqual(self.view()["state"], "held")
+        ask(f"locks/{self.name}:force-unlock", fence=lock.fence, hard=True, reason="test")
+        self.assertEqual(self.view()["state"], "delayed")
+
+    def test_a_raw_request_has_its_fields_and_errors(self) -> None:
+        path = f"/v1/locks/{self.name} ü"
+        grant = self.client.request("post", path, {"ttl": "1h"})
+        found = self.client.request("GET", "/v1/locks", {"prefix": self.name, "stale": False})
+        self.assertEqual([lock["lock"] for lock in found["locks"]], [grant["lock"]])
+        self.assertRaises(tenure.NotAcquired, self.client.request, "POST", path, {"wait": "1ms"})
+        self.assertFalse(self.client.request("DELETE", path, token=grant["token"])["already"])
+
+    def test_a_lock_without_a_reference_is_no_longer_renewed(self) -> None:
+        lost = threading.Event()
+        with self.assertLogs("tenure") as logs:
+            self.client.lock(self.name, ttl="1h").acquire().on_lost(lost.set)
+            with suspended(1800):
+                until(lambda: any("no reference" in line for line in logs.output))
+            with suspended(3600):
+                self.assertTrue(lost.wait(25))

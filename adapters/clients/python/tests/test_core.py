@@ -1,0 +1,271 @@
+"""The rules of docs/RETRIES.md, with scripted servers and a clock that only the steps advance."""
+
+import contextlib
+import json
+import logging
+import math
+import socket
+import threading
+import unittest
+import uuid
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+from unittest import mock
+
+import tenure
+from tenure import _requests
+from tenure._endings import Ending
+from tenure._grants import obtain
+from tenure._lease import Lease
+from tenure._steps import Failed, Receive, Response, Result, Send, Sleep, Step, Steps
+from tenure._timer import Timer
+
+Outcome = Response | BaseException | None
+GRANT = {"lock": "a", "token": "t", "fence": 1, "ttl_ms": 600_000, "holder": "h", "item": "1"}
+
+
+def answer(status: int = 200, index: int = 1, **body: object) -> Response:
+    return Response(status, str(index), json.dumps({**GRANT, "detail": "", **body}).encode())
+
+
+@dataclass
+class Attempt:
+    at: float
+    send: Send
+    outcome: Outcome
+    is_open: bool = True
+
+    def close(self) -> None:
+        self.is_open = False
+
+
+class Core(unittest.TestCase):
+    """The test is the runtime. `serve` decides each attempt; `None` is silence."""
+
+    def setUp(self) -> None:
+        self.time = 0.0
+        self.attempts: list[Attempt] = []
+        self.jobs: list[Steps[None]] = []
+        self.serve: Callable[[Send], Outcome] = lambda send: answer()
+        self.client = tenure.Client(["http://a", "http://b"])
+        self.timer = Timer()
+        clock, thread = mock.patch("time.clock_gettime"), threading.current_thread()
+        real = clock.get_original()[0]
+        self.enterContext(clock).side_effect = lambda kind: (
+            self.time if threading.current_thread() is thread else real(kind)
+        )
+
+    def spawn(self, steps: Steps[None], *, is_cleanup: bool = False) -> None:
+        """Runs a check at once, but not in the time of its caller. Other jobs are only noted."""
+        if "check" in repr(steps):
+            began = self.time
+            self.perform(steps)
+            self.time = began
+        else:
+            self.jobs.append(steps)
+
+    def watch(self, lease: Lease) -> None:
+        self.timer.add(lease)
+
+    def unwatch(self, lease: Lease) -> None:
+        self.timer.remove(lease)
+
+    def caller(self) -> object:
+        return self
+
+    def perform(self, steps: Steps[Result]) -> Result:
+        try:
+            step = next(steps)
+            while True:
+                result = self.step(step)
+                is_error = isinstance(result, BaseException)
+                step = steps.throw(result) if is_error else steps.send(result)
+        except StopIteration as stop:
+            value: Result = stop.value
+            return value
+
+    def step(self, step: Step) -> Any:
+        if isinstance(step, Send):
+            self.attempts.append(Attempt(self.time, step, self.serve(step)))
+            return self.attempts[-1]
+        if isinstance(step, Receive) and step.exchange.outcome:
+            return step.exchange.outcome
+        self.time += max(step.seconds, 1e-9 * isinstance(step, Receive | Sleep))
+        return None
+
+    def script(self, *outcomes: Outcome) -> None:
+        """These outcomes come in turn, and the last one stays."""
+        left = list(outcomes)
+        self.serve = lambda send: left.pop(0) if len(left) > 1 else left[0]
+        self.attempts.clear()
+
+    def push(self) -> None:
+        self.perform(_requests.push(self.client._servers, self, "q", "data"))
+
+    def lease(self, **options: Any) -> Lease:
+        spec = self.client.lock("a", **options)._spec
+        return self.perform(obtain(spec, self, spec.wait))
+
+    def headers(self, name: str) -> list[str | None]:
+        return [attempt.send.headers.get(name) for attempt in self.attempts]
+
+    def route(self) -> list[tuple[int, str]]:
+        """When and where each attempt went, checks apart."""
+        sent = (each for each in self.attempts if each.send.target != "/readyz")
+        return [(int(each.at + 0.01), each.send.url[-1]) for each in sent]
+
+    def test_each_attempt_has_the_key_the_trace_and_the_last_index(self) -> None:
+        self.client = tenure.Client(["http://a", "http://b"], traceparent=lambda: "00-1")
+        self.script(answer(412, 41, code="late"), answer(412, 41, code="late"), answer(index=42))
+        self.push()
+        self.assertEqual(len(set(self.headers("Idempotency-Key"))), 1)
+        self.push()
+        self.assertEqual(self.headers("Sent-After"), ["0", "41", "41", "42"])
+        self.assertEqual(self.route(), [(0, "a"), (0, "a"), (0, "b"), (0, "b")])
+        self.assertEqual(set(self.headers("traceparent")), {"00-1"})
+
+    def test_the_timeout_doubles_until_the_patience_ends(self) -> None:
+        self.script(None)
+        self.assertRaises(tenure.Unavailable, self.push)
+        self.assertEqual(self.route(), [(0, "a"), (2, "b"), (6, "a"), (14, "b")])
+        self.assertAlmostEqual(self.time, 30, 3)
+        self.assertFalse(any(attempt.is_open for attempt in self.attempts))
+
+    def test_no_attempt_outlives_its_key(self) -> None:
+        self.client = tenure.Client("http://a", patience="forever")
+        self.script(Failed("refused", "refused"))
+        self.assertRaises(tenure.Unavailable, self.push)
+        self.assertTrue(48.4 < self.attempts[-1].at < 49)
+
+    def test_a_round_ends_with_the_pause_that_a_server_asks_for(self) -> None:
+        self.script(answer(429, code="busy", retry_after_ms=1000), Failed("cut"), answer())
+        self.push()
+        self.assertEqual(self.route(), [(0, "a"), (0, "b"), (1, "a")])
+
+    def test_a_healthy_wait_replaces_its_connection_and_outlasts_the_patience(self) -> None:
+        self.client = tenure.Client(["http://a", "http://b"], patience=1)
+
+        def serve(send: Send) -> Outcome:
+            self.assertLessEqual(sum(attempt.is_open for attempt in self.attempts), 1)
+            if send.method != "POST" or send.url == "http://b":
+                return answer()
+            return Failed("cut") if self.time > 50 else None
+
+        self.serve = serve
+        self.lease()
+        times = [(0, "a"), (5, "a"), (15, "a"), (35, "a"), (55, "a"), (55, "b")]
+        self.assertEqual(self.route(), times)
+
+    def test_a_wait_leaves_a_server_that_is_not_ready(self) -> None:
+        self.script(None, answer(503, code="not-ready"), answer())
+        self.lease()
+        self.assertEqual(self.route(), [(0, "a"), (2, "b")])
+
+    def test_a_wait_beyond_a_day_begins_again_with_a_new_key(self) -> None:
+        self.script(answer(423, code="wait-timeout"), answer(409, code="over"), answer())
+        self.lease(wait="2d")
+        self.assertEqual(len(set(self.headers("Idempotency-Key"))), 3)
+        self.assertIn(b'"wait": "86400000ms"', self.attempts[0].send.body or b"")
+
+    def test_a_release_is_repeated_with_its_key_while_the_servers_remember_it(self) -> None:
+        ending = Ending(self.lease())
+        self.script(None)
+        for _ in range(2):
+            self.assertRaises(tenure.Unavailable, self.perform, ending.call("release"))
+        old = set(self.headers("Idempotency-Key"))
+        self.script(answer(already=True))
+        for _ in range(2):
+            self.perform(ending.call("release"))
+        self.assertEqual((len(old), len(self.attempts)), (1, 1))
+        self.assertNotIn(self.headers("Idempotency-Key")[0], old)
+
+    def test_an_interrupted_done_goes_on_with_its_key(self) -> None:
+        ending = Ending(self.lease())
+        self.script(KeyboardInterrupt(), answer())
+        self.assertRaises(KeyboardInterrupt, self.perform, ending.call("done"))
+        self.perform(self.jobs.pop())
+        first, second = self.headers("Idempotency-Key")
+        self.assertEqual(first, second)
+
+    def test_the_block_of_a_lost_lock_waits_one_second_in_all(self) -> None:
+        ending, self.time = Ending(self.lease()), 600
+        with self.assertLogs("tenure"):
+            self.perform(ending.call("release"))
+        self.perform(ending.leave(False, None))
+        self.assertEqual(self.time, 601)
+
+    def test_a_block_waits_for_its_release_only_while_the_lease_lasts(self) -> None:
+        self.script(answer(ttl_ms=8000), None)
+        with self.assertLogs("tenure"):
+            self.perform(Ending(self.lease()).leave(False, None))
+        self.assertAlmostEqual(self.time, 6, 1)
+        self.script(answer(ttl_ms=None), None)
+        self.assertRaises(tenure.Unavailable, self.perform, Ending(self.lease()).leave(False, None))
+
+    def test_a_renewal_ignores_the_patience(self) -> None:
+        lease = self.lease()
+        lease.start(self)
+        self.time = 200
+        self.script(None)
+        with self.assertLogs("tenure") as logs:
+            self.timer.tick(self)
+            self.perform(self.jobs.pop())
+            self.timer.tick(self)
+        self.assertAlmostEqual(self.time, 600 * 0.999 - 4, 1)
+        self.assertRegex("".join(logs.output), "could not renew.*lost the lock")
+
+    def test_due_renewals_run_side_by_side_within_a_bound(self) -> None:
+        for _ in range(100):
+            self.lease().start(self)
+        self.time, started = 200, []
+        self.timer.tick(self)
+        while self.jobs:
+            job = self.jobs.pop()
+            if next(job, None):
+                started.append(job)
+        self.assertEqual(len(started), 64)
+
+    def test_the_timer_rests_without_leases(self) -> None:
+        lease = self.lease()
+        lease.start(self)
+        self.timer.tick(self)
+        self.assertEqual(self.timer.next_tick, 1)
+        lease.stop()
+        self.timer.tick(self)
+        self.assertEqual(self.timer.next_tick, math.inf)
+
+    def test_a_warning_is_logged_once_and_a_failed_attempt_as_information(self) -> None:
+        self.script(Failed("cut"), answer(warnings=[uuid.uuid4().hex]))
+        with self.assertLogs("tenure", logging.INFO) as logs:
+            self.push()
+            self.push()
+        self.assertEqual([record.levelname for record in logs.records], ["INFO", "WARNING"])
+
+
+class Transport(unittest.TestCase):
+    def test_answers_are_read_in_each_form_that_a_proxy_may_give_them(self) -> None:
+        head = b"HTTP/1.1 200 OK\r\nLock-Index: 1\r\n"
+        chunks = (
+            b'Transfer-Encoding: chunked\r\nContent-Length: 17\r\n\r\n7\r\n{"a":1}\r\n0\r\n\r\n'
+        )
+        forms = [
+            head + chunks,
+            head + b'Content-Length: 40007\r\n\r\n{"a":1}' + b" " * 40000,
+            head + b'Connection: close\r\nContent-Length: 7\r\n\r\n{"a":1}',
+            head + b'Content-Length: 7\r\n\r\n{"a":1}',
+        ]
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+
+        def serve() -> None:
+            for batch in (forms[:3], forms[3:]):
+                with contextlib.closing(listener.accept()[0]) as connection:
+                    for form in batch:
+                        connection.recv(4096)
+                        connection.sendall(form)
+
+        threading.Thread(target=serve, daemon=True).start()
+        client = tenure.Client(f"127.0.0.1:{listener.getsockname()[1]}")
+        with self.assertNoLogs("tenure", logging.INFO):
+            for _ in forms:
+                self.assertEqual(client.request("GET", "/v1/a"), {"a": 1})

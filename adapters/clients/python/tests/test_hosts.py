@@ -1,0 +1,128 @@
+"""The blocking client in programs that fork, patch, interrupt and exit."""
+
+import signal
+
+from support import URL, WithClient, until
+
+NO_FORK_WARNING = "import warnings; warnings.filterwarnings('ignore', '.*fork')"
+GEVENT = f"from gevent import monkey; monkey.patch_all(); import gevent; {NO_FORK_WARNING}"
+
+
+class Hosts(WithClient):
+    def test_the_blocking_client_needs_no_event_loop(self) -> None:
+        self.ends_silently("""
+            import sys
+            with tenure.Client().lock(name): pass
+            assert not {"asyncio", "aiohttp"} & sys.modules.keys()
+        """)
+
+    def test_an_async_client_serves_one_loop_after_another(self) -> None:
+        self.ends_silently("""
+            import asyncio
+            client = tenure.AsyncClient()
+            for _ in range(2):
+                asyncio.run(asyncio.run(client.lock(name, wait=0).acquire()).release())
+        """)
+
+    def test_greenlets_take_turns_and_fork(self) -> None:
+        text = """
+            client, turns = tenure.Client(), []
+            def work():
+                with client.lock(name) as lock:
+                    turns.append(lock.fence)
+                    gevent.sleep(0)
+                    turns.append(lock.fence)
+            gevent.joinall([gevent.spawn(work) for _ in range(5)], raise_error=True)
+            assert turns == sorted(turns) and len(set(turns)) == 5
+            child = os.fork()
+            work()
+            assert not child or os.waitpid(child, 0)[1] == 0
+        """
+        self.ends_silently(text, first=GEVENT)
+
+    def test_an_interrupted_wait_leaves_the_queue(self) -> None:
+        with self.client.lock(self.name):
+            program = self.program("tenure.Client().lock(name).acquire()")
+            until(lambda: self.view()["waiting"])
+            program.send_signal(signal.SIGINT)
+            self.assertTrue(program.communicate()[1].endswith("KeyboardInterrupt\n"))
+            until(lambda: not self.view()["waiting"])
+
+    def test_the_timeout_error_of_a_signal_handler_is_not_retried(self) -> None:
+        with self.client.lock(self.name):
+            program = self.program("""
+                def expire(*_): raise TimeoutError("time limit")
+                signal.signal(signal.SIGALRM, expire)
+                tenure.Client().lock(name).acquire()
+            """)
+            until(lambda: self.view()["waiting"])
+            program.send_signal(signal.SIGALRM)
+            self.assertTrue(program.communicate(timeout=25)[1].endswith("time limit\n"))
+
+    def test_a_signal_handler_may_release_at_any_line(self) -> None:
+        self.ends_silently("""
+            import itertools, sys
+            client = tenure.Client()
+            for line in itertools.count():
+                lock, lines = client.lock(name, wait=0).acquire(), itertools.count()
+                def trace(frame, event, argument):
+                    if event == "line" and next(lines) == line:
+                        lock.release()
+                    return trace
+                sys.settrace(trace)
+                lock.wait_lost(0)
+                sys.settrace(None)
+                if lock.held:
+                    break
+            assert line > 10
+        """)
+
+    def test_a_finalizer_in_the_thread_of_the_timer_does_not_block_it(self) -> None:
+        self.ends_silently("""
+            import logging, threading
+            client, used = tenure.Client(), threading.Event()
+            lock, threads = client.lock(name).acquire(), []
+            client._servers.traceparent = lambda: threads.append(threading.current_thread().name)
+            def finalize(record):
+                if threading.current_thread().name == "tenure-timer":
+                    lock.release()
+                    used.set()
+            logging.getLogger("tenure").addFilter(finalize)
+            tenure.Client().lock(name + "2", ttl="2s").acquire()
+            used.wait()
+            assert "tenure-timer" not in threads
+        """)
+        self.assertEqual(self.view()["state"], "free")
+
+    def test_a_suspended_generator_releases_at_the_exit(self) -> None:
+        self.ends_silently("""
+            def rows():
+                with tenure.Client().lock(name):
+                    yield
+            reader = rows()
+            next(reader)
+        """)
+        self.assertEqual(self.view()["state"], "free")
+
+    def test_a_forked_child_has_its_own_timer_and_not_the_locks_of_its_parent(self) -> None:
+        text = """
+            import logging, sys, threading
+            logging.disable()
+            client, lost = tenure.Client(), threading.Event()
+            with client.lock(name) as lock:
+                lock.on_lost(lambda: os._exit(1))
+                if not os.fork():
+                    client.lock(name + "2", ttl=1, renew=False).acquire().on_lost(lost.set)
+                    sys.exit(lock.held or not lost.wait(20))
+                assert os.wait()[1] == 0
+        """
+        self.ends_silently(text, first=NO_FORK_WARNING)
+
+    def test_a_thread_that_outlives_the_main_thread_finds_servers_by_name(self) -> None:
+        self.ends_silently(f"""
+            import threading
+            def work():
+                threading.main_thread().join()
+                with tenure.Client("localhost:{URL.rpartition(":")[2]}").lock(name): pass
+            threading.Thread(target=work).start()
+        """)
