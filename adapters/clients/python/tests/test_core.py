@@ -157,6 +157,12 @@ class Core(unittest.TestCase):
         times = [(0, "a"), (5, "a"), (15, "a"), (35, "a"), (55, "a"), (55, "b")]
         self.assertEqual(self.route(), times)
 
+    def test_a_wait_keeps_its_connection_while_many_others_replace_theirs(self) -> None:
+        self.client._servers.reconnects.extend([5.9] * 64)
+        self.serve = lambda send: None if send.method == "POST" and not self.time else answer()
+        self.lease()
+        self.assertEqual(self.route(), [(0, "a"), (6, "a")])
+
     def test_a_wait_leaves_a_server_that_is_not_ready(self) -> None:
         self.script(None, answer(503, code="not-ready"), answer())
         self.lease()

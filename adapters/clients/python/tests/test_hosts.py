@@ -40,6 +40,15 @@ class Hosts(WithClient):
         """
         self.ends_silently(text, first=GEVENT)
 
+    def test_tls_follows_a_late_patch_of_gevent(self) -> None:
+        self.ends_silently("""
+            import warnings; warnings.simplefilter("ignore")
+            from tenure._settings import tls_context
+            tls_context(None)
+            from gevent import monkey, ssl; monkey.patch_all()
+            assert isinstance(tls_context(None), ssl.SSLContext)
+        """)
+
     def test_an_interrupted_wait_leaves_the_queue(self) -> None:
         with self.client.lock(self.name):
             program = self.program("tenure.Client().lock(name).acquire()")

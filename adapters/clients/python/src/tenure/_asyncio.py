@@ -1,6 +1,7 @@
 """The client for asyncio."""
 
 import asyncio
+import contextlib
 import functools
 import inspect
 from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
@@ -15,6 +16,7 @@ from ._grants import ClaimSpec
 from ._held import Held, HeldItem
 from ._lease import Lease
 from ._loop_runtime import Loop, Loops
+from ._messages import WAIT_MAX
 from ._names import Name
 from ._requests import Leader, LockState, Watch
 from ._servers import Servers
@@ -32,7 +34,9 @@ class AsyncLock(Held):
         over = asyncio.Event()
         self._lease.listen(over.set)
         try:
-            await over.wait()
+            while self.held:  # no timer calls the listener if the lock has outlived its loop
+                with contextlib.suppress(TimeoutError):
+                    await asyncio.wait_for(over.wait(), min(self._lease.left(), WAIT_MAX))
         finally:
             self._lease.unlisten(over.set)
         return self._lease.loss() is not None

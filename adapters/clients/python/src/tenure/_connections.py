@@ -89,7 +89,7 @@ class _Connection:
         self.socket = socket.create_connection((host, port), send.timeout)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if is_tls:
-            context = send.tls or tls_context(None)
+            context = tls_context(send.authorities)
             self.socket = context.wrap_socket(self.socket, server_hostname=host)
         self._timeout = self.answer_timeout = send.timeout
         self.idle_since = 0.0
@@ -189,7 +189,7 @@ class Pool:
         if send.body or send.method not in ("GET", "DELETE"):
             writer.putheader("Content-Length", str(len(send.body or b"")))
         writer.endheaders(send.body)
-        key = (send.url, send.tls)
+        key = (send.url, send.authorities)
         if (idle := self._idle.get(key)) is None:
             idle = self._idle.setdefault(key, deque(maxlen=_IDLE_CONNECTIONS_MAX))
         try:

@@ -11,6 +11,7 @@ import aiohttp
 from yarl import URL
 
 from ._lease import Lease
+from ._settings import tls_context
 from ._steps import (
     CLOSE_WAIT,
     IDLE_MAX,
@@ -185,7 +186,7 @@ async def _exchange(session: aiohttp.ClientSession, send: Send) -> Response | Ex
             headers=send.headers,
             skip_auto_headers=None if send.body else ["Content-Type"],
             allow_redirects=False,
-            ssl=send.tls or True,
+            ssl=tls_context(send.authorities) if send.authorities else True,
         ) as response:
             content = await response.read()
             return Response(response.status, response.headers.get("Lock-Index"), content)

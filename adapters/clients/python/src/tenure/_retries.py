@@ -151,23 +151,30 @@ class _Attempts:
             headers["Content-Type"] = "application/json"
         headers.update(request.headers)
         is_new = self._needs_new_connection
-        return Send(url, servers.tls, request.method, target, headers, body, timeout, is_new)
+        return Send(
+            url, servers.authorities, request.method, target, headers, body, timeout, is_new
+        )
 
     def _wait(self, server: Server, url: str, index: str, until: float) -> Steps[Response | None]:
         """The attempt of a waiting claim, which replaces its connection from time to time."""
         end = max(until, now()) + min(self._timeout, self._servers.patience)
         exchanges: list[Exchange] = [(yield self._send(url, index, self._timeout))]
         silence = _Silence(self._servers, server, url, self._spawner)
+        reconnects, reconnect_at = self._servers.reconnects, now() + self._reconnect_after
         try:
             while True:
-                stop = min(now() + self._reconnect_after, end)
+                stop = min(reconnect_at, end)
                 response = yield from silence.receive(exchanges[0], stop)
                 if response or stop == end:
                     return response
+                overlap = min(max(_OVERLAP, 4 * self._servers.round_trip), self._timeout)
+                if (reconnect_at := reconnects[0] + overlap) > now():
+                    continue  # many claims at once would use up the program's files
+                reconnects.append(now())
                 self._reconnect_after = min(2 * self._reconnect_after, _RECONNECT_MAX)
+                reconnect_at = now() + self._reconnect_after
                 self._needs_new_connection = True
                 exchanges.append((yield self._send(url, self._servers.index, self._timeout)))
-                overlap = min(max(_OVERLAP, 4 * self._servers.round_trip), self._timeout)
                 early: Response | None = yield Receive(exchanges[1], overlap)
                 if early:
                     return early
@@ -219,7 +226,7 @@ class _Silence:
         servers, response = self._servers, None
         key = servers.api_key  # for a proxy that refuses requests without one
         headers = {"Authorization": f"Bearer {key.current()}"} if key else {}
-        send = Send(self._url, servers.tls, "GET", "/readyz", headers, None, timeout, False)
+        send = Send(self._url, servers.authorities, "GET", "/readyz", headers, None, timeout, False)
         try:
             exchange: Exchange = yield send
             try:

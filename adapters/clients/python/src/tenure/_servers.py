@@ -2,13 +2,16 @@
 
 import math
 import os
+from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from ._names import segment
-from ._settings import Address, ApiKey, addresses, bare, trusting, variable
+from ._settings import Address, ApiKey, addresses, bare, read_authorities, variable
 
 TIMEOUT_MAX = 20.0
+# How many waiting claims of a client may have two connections at a time.
+_RECONNECTS_MAX = 64
 
 
 @dataclass(slots=True)
@@ -49,7 +52,7 @@ class Servers:
         # Clients with the same scope mean the same lock by a name.
         self.scope = (frozenset(self.urls), zone or "default")
         self.api_key = ApiKey(api_key) if api_key else None
-        self.tls = trusting(ca) if ca else None
+        self.authorities = read_authorities(ca) if ca else None
         self.patience = patience
         self.traceparent = traceparent
         # The position in `all` of the server that gets the next request.
@@ -58,6 +61,8 @@ class Servers:
         self.index = "0"
         # How long the last answered attempt took, waits apart.
         self.round_trip = 0.0
+        # When waiting claims last began to replace their connections.
+        self.reconnects = deque([-math.inf] * _RECONNECTS_MAX, maxlen=_RECONNECTS_MAX)
 
     def lock_path(self, name: str) -> str:
         """The path of a lock, for a result of `lock_name`."""

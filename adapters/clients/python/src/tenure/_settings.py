@@ -82,20 +82,26 @@ def _is_loopback(host: str) -> bool:
         return host == "localhost"
 
 
-def trusting(ca: str | os.PathLike[str]) -> ssl.SSLContext:
-    """TLS settings that trust only the authorities in this file."""
+def read_authorities(ca: str | os.PathLike[str]) -> str:
+    """The certificates in this file."""
     try:
         text = Path(ca).expanduser().read_text("utf-8-sig")
         if not text.strip():
             raise ValueError("it is empty")
-        return tls_context(text)
+        tls_context(text)
+        return text
     except (OSError, ValueError, TypeError) as error:
         raise ValueError(f"{os.fspath(ca)} is not a file with a certificate: {error}") from None
 
 
-@functools.lru_cache(maxsize=16)
 def tls_context(authorities: str | None) -> ssl.SSLContext:
-    """One context for the same authorities, so that clients can share their connections."""
+    """TLS settings that trust only these authorities, or else those of the system."""
+    return _tls_context(authorities, ssl.SSLContext)
+
+
+@functools.lru_cache(maxsize=16)
+def _tls_context(authorities: str | None, kind: type) -> ssl.SSLContext:
+    """`kind` changes with gevent's patch. A context from before it would block all greenlets."""
     return ssl.create_default_context(cadata=authorities)
 
 

@@ -5,7 +5,6 @@ performs each step, and sends its result or throws its exception into the genera
 """
 
 import logging
-import ssl
 from collections.abc import Generator
 from dataclasses import dataclass
 from typing import Any, Literal, Protocol, TypeVar
@@ -30,7 +29,7 @@ class Send:
     """Starts a request. The result is an `Exchange`."""
 
     url: str
-    tls: ssl.SSLContext | None
+    authorities: str | None
     method: str
     target: str
     headers: dict[str, str]
