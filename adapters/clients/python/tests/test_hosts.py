@@ -103,15 +103,17 @@ class Hosts(WithClient):
         """)
         self.assertEqual(self.view()["state"], "free")
 
-    def test_a_suspended_generator_releases_at_the_exit(self) -> None:
-        self.ends_silently("""
+    def test_a_suspended_generator_does_not_disturb_the_exit(self) -> None:
+        text = """
             def rows():
                 with tenure.Client().lock(name):
                     yield
             reader = rows()
             next(reader)
-        """)
+        """
+        self.ends_silently(text)
         self.assertEqual(self.view()["state"], "free")
+        self.ends_silently(text, first=GEVENT)
 
     def test_a_forked_child_has_its_own_timer_and_not_the_locks_of_its_parent(self) -> None:
         text = """

@@ -123,10 +123,12 @@ class Threads:
 
     def finish(self, steps: Steps[None]) -> None:
         """Runs the end of a lease, which in a finalizer must delay neither timer nor exit."""
-        if self._timer_thread.get(None) is threading.current_thread():
+        if sys.is_finalizing():
+            # Modules, or the hub of gevent, may be gone. The lock then ends with its ttl.
+            with contextlib.suppress(Exception, Cancelled):
+                self.run(steps, None, now() + CLEANUP_WAIT)
+        elif self._timer_thread.get(None) is threading.current_thread():
             self.spawn(steps, is_cleanup=True)
-        elif sys.is_finalizing():
-            self.spawn(steps)
         else:
             self.run(steps)
 
@@ -140,7 +142,8 @@ class Threads:
             except Cancelled:
                 pass
             except Exception:
-                log.exception("an operation in the background failed")
+                if not sys.is_finalizing():
+                    log.exception("an operation in the background failed")
             finally:
                 self._cleanups.discard(ended)
                 ended.set()
@@ -153,7 +156,7 @@ class Threads:
 
     def caller(self) -> object:
         """The running thread. With gevent it stands for the greenlet."""
-        return threading.current_thread()
+        return threading.main_thread() if sys.is_finalizing() else threading.current_thread()
 
     def watch(self, lease: Lease) -> None:
         """Adds a lease to the timer, whose thread starts with the first one."""
