@@ -1,20 +1,48 @@
 // Drives the TypeScript client for the conformance suite, by the protocol of ../README.md.
+import assert from "node:assert";
 import { createInterface } from "node:readline";
 import { setImmediate } from "node:timers/promises";
 import { Client } from "tenure";
 
+/** @import { ClaimOptions, Item, Leader, Leadership, Lock } from "tenure" */
+
+/**
+ * The fields of all requests. Each operation reads those that it has.
+ * @typedef {Record<"op" | "name" | "queue" | "value" | "data" | "group" | "limits", string>
+ *     & Record<"id" | "client" | "handle" | "request" | "max", number>
+ *     & Partial<Record<"api_key" | "ca" | "zone" | "channel", string>
+ *         & Record<"patience_ms" | "ttl_ms" | "wait_ms" | "block_ms" | "permits" | "capacity", number>
+ *         & Record<"shared" | "renew", boolean>
+ *         & Record<"urls" | "names", string[]>>} Request
+ */
+
 const STEP_MS = 20;
+/** The cases lose locks on purpose. */
+const logger = { warn() {} };
 
 // Each by the `id` of its request.
+/** @type {Map<number, Client>} */
 const clients = new Map();
+/** @type {Map<number, AbortController>} */
 const cancels = new Map();
+/** @type {Map<number, { lock: Lock, stop: () => void }>} */
 const handles = new Map();
 
+/** @type {<T>(map: Map<number, T>, id: number) => T} */
+const find = (map, id) => map.get(id) ?? assert.fail(`no request had the id ${id}`);
+/** @param {object} line */
 const say = (line) => process.stdout.write(`${JSON.stringify(line)}\n`);
 const monotonic = () => Number(process.hrtime.bigint()) / 1e9;
+/** @param {Leader | undefined} leader */
 const describe = (leader) => (leader ? { fence: String(leader.fence), value: leader.value ?? null } : null);
+/** @param {Request} request */
+const clientOf = ({ client }) => find(clients, client);
 
-// Works in steps until the client tells of a loss, or the returned function is called.
+/**
+ * Works in steps until the client tells of a loss, or the returned function is called.
+ * @param {number} handle
+ * @param {Lock} lock
+ */
 function work(handle, lock) {
     let [untold, trusted] = [0, 0];
     const steps = setInterval(async () => {
@@ -29,62 +57,78 @@ function work(handle, lock) {
     return () => clearInterval(steps);
 }
 
+/**
+ * @param {Request} request
+ * @param {(options: ClaimOptions) => Promise<Lock & Partial<Pick<Item, "id" | "data" | "attempt">>>} take
+ */
 async function claim({ id, ttl_ms, wait_ms, renew }, take) {
-    cancels.set(id, new AbortController());
-    const lock = await take({ ttl: ttl_ms, wait: wait_ms, renew, signal: cancels.get(id).signal });
+    const cancel = new AbortController();
+    cancels.set(id, cancel);
+    const lock = await take({ ttl: ttl_ms, wait: wait_ms, renew, signal: cancel.signal });
     handles.set(id, { lock, stop: work(id, lock) });
     return { fence: String(lock.fence), item: lock.id, data: lock.data, attempt: lock.attempt };
 }
 
-function end({ op, handle }) {
-    const { lock, stop } = handles.get(handle);
+/**
+ * Stops the work under a lock, and returns the lock.
+ * @param {Request} request
+ */
+function stopped({ handle }) {
+    const { lock, stop } = find(handles, handle);
     stop();
-    return lock[op]();
+    return lock;
 }
 
+/** @type {Record<string, (request: Request) => object | void | Promise<object | void>>} */
 const operations = {
     connect({ id, urls, api_key, ca, zone, patience_ms }) {
-        clients.set(id, new Client({ urls, apiKey: api_key, ca, zone, patience: patience_ms }));
+        clients.set(id, new Client({ urls, apiKey: api_key, ca, zone, patience: patience_ms, logger }));
     },
-    lock(request, client) {
-        const { name, limits, shared, permits, capacity } = request;
+    lock(request) {
+        const { name, names = name, limits, shared, permits, capacity } = request;
         return claim(request, (options) =>
-            name === undefined
-                ? client.limits(limits, { ...options, permits })
-                : client.lock(name, { ...options, limits, shared, permits, capacity }),
+            names === undefined
+                ? clientOf(request).limits(limits, { ...options, permits })
+                : clientOf(request).lock(names, { ...options, limits, shared, permits, capacity }),
         );
     },
-    take: (request, client) => claim(request, (options) => client.take(request.queue, options)),
-    campaign: (request, client) => claim(request, (options) => client.campaign(request.name, request.value, options)),
-    cancel: ({ request }) => cancels.get(request).abort({ code: "cancelled" }),
+    take: (request) => claim(request, (options) => clientOf(request).take(request.queue, options)),
+    campaign: (request) =>
+        claim(request, (options) => clientOf(request).campaign(request.name, request.value, options)),
+    cancel: ({ request }) => find(cancels, request).abort({ code: "cancelled" }),
     check({ handle, block_ms }) {
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, block_ms ?? 0);
-        return { at: monotonic(), held: handles.get(handle).lock.held };
+        return { at: monotonic(), held: find(handles, handle).lock.held };
     },
-    release: end,
-    done: end,
-    fail: end,
-    resign: end,
-    proclaim: ({ handle, value }) => handles.get(handle).lock.proclaim(value),
-    push: async ({ queue, data, channel }, client) => ({ item: await client.push(queue, data, { channel }) }),
-    set_limit: ({ name, group, max }, client) => client.setLimit(name, group, max),
-    remove_limit: ({ name }, client) => client.removeLimit(name),
-    leader: async ({ name }, client) => ({ leader: describe(await client.leader(name)) }),
-    observe({ id, name }, client) {
+    release: (request) => stopped(request).release(),
+    done: (request) => /** @type {Item} */ (stopped(request)).done(),
+    fail: (request) => /** @type {Item} */ (stopped(request)).fail(),
+    resign: (request) => /** @type {Leadership} */ (stopped(request)).resign(),
+    proclaim: ({ handle, value }) => /** @type {Leadership} */ (find(handles, handle).lock).proclaim(value),
+    async push(request) {
+        return { item: await clientOf(request).push(request.queue, request.data, { channel: request.channel }) };
+    },
+    set_limit: (request) => clientOf(request).setLimit(request.name, request.group, request.max),
+    remove_limit: (request) => clientOf(request).removeLimit(request.name),
+    leader: async (request) => ({ leader: describe(await clientOf(request).leader(request.name)) }),
+    observe(request) {
         const follow = async () => {
-            for await (const leader of client.observe(name))
-                say({ event: "leader", handle: id, leader: describe(leader) });
+            for await (const leader of clientOf(request).observe(request.name))
+                say({ event: "leader", handle: request.id, leader: describe(leader) });
         };
-        follow().catch((error) => console.error(`the observer ${id} has ended: ${error}`));
+        follow().catch((error) => console.error(`the observer ${request.id} has ended: ${error}`));
     },
 };
 
+/** @param {Request} request */
 async function serve(request) {
-    const { id, op, client } = request;
+    const { id, op } = request;
     try {
-        say({ id, ok: (await operations[op](request, clients.get(client))) ?? {} });
+        const operation = operations[op] ?? assert.fail(`no operation ${op}`);
+        say({ id, ok: (await operation(request)) ?? {} });
     } catch (error) {
-        say({ id, error: error.code ?? "invalid", detail: error.stack });
+        const { code = "invalid", message } = /** @type {NodeJS.ErrnoException} */ (error);
+        say({ id, error: code, detail: message });
     }
 }
 

@@ -1,54 +1,62 @@
-import { randomUUID } from "node:crypto";
+// "Wait for a lock" of docs/RETRIES.md, and the adoption of a lock by its token.
+import { waitForCleanup } from "./abort.js";
 import { LockLost, TenureError, hasCode } from "./errors.js";
-import { Lease } from "./lease.js";
-import type { AcquireLocksRequest, GrantBody, TakeItemRequest, TicketBody } from "./openapi.js";
-import { briefly, now, span } from "./time.js";
-import { type Transport, lockPath } from "./transport.js";
+import { Lease, type LeaseTerms } from "./lease.js";
+import { lockPath } from "./names.js";
+import type { AcquireLocksRequest, GrantBody, RenewedBody, TakeItemRequest, TicketBody } from "./openapi.js";
+import { now, span } from "./time.js";
+import { type Key, type Transport, newKey } from "./transport.js";
 
 /** The longest wait that the servers accept. */
 const WAIT_MS_MAX = 86_400_000;
 /** How long the client tries to withdraw a claim. */
 const WITHDRAW_MS = 60_000;
 
-export interface Terms {
+export interface Claim extends LeaseTerms {
     path: string;
     fields: AcquireLocksRequest | TakeItemRequest;
-    ttl: number;
     wait: number;
-    renews: boolean;
     signal: AbortSignal | undefined;
 }
 
 /** Claims until the client has a lease. After a failure no ticket and no grant stays behind. */
-export async function acquire(transport: Transport, terms: Terms): Promise<Lease> {
-    const end = now() + terms.wait;
+export async function acquire(transport: Transport, claim: Claim): Promise<Lease> {
+    const end = now() + claim.wait;
     for (;;) {
-        terms.signal?.throwIfAborted();
-        const key = randomUUID();
+        claim.signal?.throwIfAborted();
+        transport.closed.throwIfAborted();
+        const key = newKey(Infinity); // the servers keep it while the claim waits or holds the lock
         const until = Math.min(end, now() + WAIT_MS_MAX);
         try {
-            return await claim(transport, terms, key, until);
+            return await claimWithKey(transport, claim, key, until);
         } catch (error) {
             const isRefused = error instanceof TenureError && error.problem !== undefined;
-            if (!isRefused) await briefly(withdraw(transport, terms, key));
-            // The grant ended before the client could use it, or the longest wait is over.
-            const isMissed = hasCode(error, "over", "not-held", "lost") && now() < end + transport.patience;
-            if (!isMissed && !(until < end && hasCode(error, "wait-timeout", "no-item"))) throw error;
+            if (!isRefused) await waitForCleanup(withdraw(transport, claim, key));
+            const hasMissedGrant = hasCode(error, "over", "not-held", "lost") && now() < end + transport.patience;
+            const mayWaitLonger = hasCode(error, "wait-timeout", "no-item") && until < end;
+            if (!hasMissedGrant && !mayWaitLonger) throw error;
         }
     }
 }
 
-async function claim(transport: Transport, terms: Terms, key: string, until: number): Promise<Lease> {
-    const { path, ttl, renews, signal } = terms;
+async function claimWithKey(transport: Transport, claim: Claim, key: Key, until: number): Promise<Lease> {
+    const { path, ttl, renews, mayHaveDelay, signal } = claim;
     const sent = now();
-    const wait = () => Math.max(0, until - now());
-    const body = () => fieldsOf(terms, wait());
-    const answer = await transport.send<GrantBody>({ method: "POST", path, body, key, wait: wait(), signal });
-    if (path.endsWith(":take") && !answer.body.item)
-        throw new LockLost("the attempt had ended when its answer arrived");
-    const lease = new Lease(transport, answer.body, ttl, sent);
-    await lease.start(renews, signal);
-    if (!lease.holds()) throw lease.signal.reason;
+    // A wait of 0 would end with `held` instead of `wait-timeout`.
+    const rest = () => (claim.wait > 0 ? Math.max(1, until - now()) : 0);
+    const body = () => fieldsOf(claim, rest());
+    const { body: grant } = await transport.send<GrantBody>({ method: "POST", path, body, key, wait: rest(), signal });
+    if (path.endsWith(":take") && !grant.item) throw new LockLost("the attempt had ended when its answer arrived");
+    const lease = new Lease(transport, grant, { ttl, renews, mayHaveDelay }, sent);
+    // Without renewals too, the time in the queue must not count against the ttl.
+    const mayRenew = renews || claim.wait > 0 || lease.untilLoss <= 0;
+    if (mayRenew && lease.untilRenewal <= 0) await lease.renew({ signal });
+    return started(lease);
+}
+
+function started(lease: Lease): Lease {
+    lease.start();
+    lease.signal.throwIfAborted();
     return lease;
 }
 
@@ -56,21 +64,16 @@ async function claim(transport: Transport, terms: Terms, key: string, until: num
  * Repeats a claim to learn its ticket or grant, and ends that. Hanging up is not enough: a claim with
  * a key keeps its position, and its grant.
  */
-async function withdraw(transport: Transport, terms: Terms, key: string): Promise<void> {
-    const quietly = { background: true, patience: WITHDRAW_MS };
-    const again = {
-        method: "POST",
-        path: terms.path,
-        body: { ...fieldsOf(terms, 0), async: true },
-        key,
-        takesTicket: true,
-    } as const;
+async function withdraw(transport: Transport, claim: Claim, key: Key): Promise<void> {
+    const cleanup = { isCleanup: true, background: true, patience: WITHDRAW_MS };
+    const fields = { ...fieldsOf(claim, 0), async: true };
+    const again = { method: "POST", path: claim.path, body: fields, key, acceptsTicket: true } as const;
     for (;;) {
-        const { body } = await transport.send<GrantBody | TicketBody>({ ...again, ...quietly });
-        const undo =
-            "ticket" in body ? { path: `/tickets/${body.ticket}` } : { path: lockPath(body.lock), token: body.token };
+        const { body } = await transport.send<GrantBody | TicketBody>({ ...again, ...cleanup });
+        const target =
+            "ticket" in body ? { path: `tickets/${body.ticket}` } : { path: lockPath(body.lock), token: body.token };
         try {
-            await transport.send({ method: "DELETE", ...undo, ...quietly });
+            await transport.send({ method: "DELETE", key: newKey(), ...target, ...cleanup });
             return;
         } catch (error) {
             if (!hasCode(error, "no-such-ticket")) throw error; // else it may have become a grant
@@ -78,6 +81,43 @@ async function withdraw(transport: Transport, terms: Terms, key: string): Promis
     }
 }
 
-function fieldsOf({ fields, ttl }: Terms, wait: number): Terms["fields"] {
-    return { ...fields, ttl: span(ttl), wait: span(wait) };
+function fieldsOf({ fields, ttl }: Claim, wait: number): Claim["fields"] {
+    return { ...fields, ttl: ttl === Infinity ? "none" : span(ttl), wait: span(wait) };
+}
+
+interface Verified {
+    lock: string;
+    fence: number;
+    held: boolean;
+    remaining_ms?: number | null;
+}
+
+/** Takes over a grant by its token. A renewal proves that a lease holds, and `:verify` that a static lock does. */
+export async function adopt(
+    transport: Transport,
+    request: { path: string; token: string; signal: AbortSignal | undefined },
+    renews: boolean,
+): Promise<Lease> {
+    const leaseOf = ({ lock, fence }: Verified | RenewedBody, ttl: number, isRenewed: boolean, sent: number) =>
+        new Lease(
+            transport,
+            { lock, fence, token: request.token },
+            { ttl, renews: isRenewed, mayHaveDelay: true },
+            sent,
+        );
+    try {
+        const renewal = await transport.send<RenewedBody>({ ...request, method: "PATCH" });
+        const lease = leaseOf(renewal.body, renewal.body.ttl_ms, renews, renewal.sent);
+        lease.onRenewed(renewal);
+        return started(lease);
+    } catch (error) {
+        if (!hasCode(error, "not-leased", "not-held")) throw error;
+    }
+    const { body, sent } = await transport.send<Verified>({
+        ...request,
+        method: "POST",
+        path: `${request.path}:verify`,
+    });
+    if (!body.held) throw new LockLost(`the lock ${body.lock} is not held with this token`);
+    return started(leaseOf(body, body.remaining_ms ?? Infinity, false, sent));
 }

@@ -1,197 +1,280 @@
-import { acquire } from "./claim.js";
+import { waitForCleanup } from "./abort.js";
+import { type Wanted, coveringLock, refuseDeadlock } from "./blocks.js";
+import { acquire, adopt } from "./claim.js";
+import { NotAcquired } from "./errors.js";
 import type { Lease } from "./lease.js";
 import { Item, Leadership, Lock } from "./lock.js";
+import { type Name, type Pairs, type Value, lockPath, nameText, pairsJson } from "./names.js";
 import type * as api from "./openapi.js";
+import type { AdoptOptions, CampaignOptions, Cancellable, LimitsOptions, LockOptions } from "./options.js";
+import type { PushOptions, RequestOptions, TakeOptions } from "./options.js";
 import { type ClientOptions, settingsOf } from "./settings.js";
-import { type Duration, briefly, millis, span, timeoutMillis } from "./time.js";
-import { Transport, lockPath } from "./transport.js";
+import { type Holder, type Leader, type LockState, follow, leaderOf, read, stateOf } from "./state.js";
+import { millis, span, timeoutMillis, ttlMillis } from "./time.js";
+import { type Request, Transport, newKey } from "./transport.js";
 
-/** An observer reads the lock again after this time, since its server may be cut off. */
-const OBSERVE_MS = { wait: 5000, silence: 7000 };
+/** One lock, or several that are granted together. */
+export type Names = Name | readonly Name[];
 
-export interface Cancellable {
-    /** Cancels the call, which then rejects with the signal's reason. */
-    signal?: AbortSignal;
-}
+/** The pairs that a limit counts: names, or pairs in which `null` stands for each value. */
+export type Group = string | readonly string[] | Readonly<Record<string, Value | null>>;
 
-export interface ClaimOptions extends Cancellable {
-    /** How long the lock outlasts its last renewal. Default: 30 s. */
-    ttl?: Duration;
-    /** How long to wait; 0 tries once. Default: `"forever"`. */
-    wait?: Duration;
-    /** With `false` the lock ends after its ttl. */
-    renew?: boolean;
-}
-
-export interface LockOptions extends ClaimOptions, Pick<api.AcquireLocksRequest, "permits" | "capacity" | "limits"> {
-    /** Shares the lock with other readers. */
-    shared?: boolean;
-}
-
-export interface LimitsOptions extends ClaimOptions, Pick<api.AcquireLocksRequest, "permits"> {}
-
-export interface TakeOptions extends ClaimOptions, Pick<api.TakeItemRequest, "selector" | "order"> {}
-
-export interface PushOptions
-    extends Cancellable, Pick<api.PushItemRequest, "channel" | "replace" | "priority" | "retry"> {
-    /** How long workers do not get the item. */
-    delay?: Duration;
-    /** How often workers try the item, or `Infinity`. Default: 10. */
-    attempts?: number;
-}
-
-export interface Leader {
-    fence: number;
-    holder: string;
-    /** What this leader has published, if anything. */
-    value: string | undefined;
-}
-
-/** The last arguments of a method that calls a function under a lock. The options may be left out. */
-export type Block<Options, Held, T> = [work: Work<Held, T>] | [options: Options, work: Work<Held, T>];
+/** The last arguments of a method that takes a function. The options may be left out. */
+export type WithOptions<Options, Work> = [work: Work] | [options: Options, work: Work];
 export type Work<Held, T> = (held: Held) => T | PromiseLike<T>;
 
-/** A client of one cluster. It connects when it is used, and needs no closing. */
-export class Client {
+/** A client of one cluster. It connects when it is used. All clients of a process share their connections. */
+export class Client implements AsyncDisposable {
     /** The addresses of the servers. */
     readonly urls: readonly string[];
     readonly #transport: Transport;
     readonly #holder: string;
+    readonly #scope: string;
+    /** The claims that are under way. */
+    readonly #claims = new Set<Promise<Lease>>();
 
-    constructor(options: ClientOptions = {}) {
-        const settings = settingsOf(options, process.env);
+    constructor(options?: ClientOptions);
+    /** @internal */
+    constructor(options: ClientOptions, env: NodeJS.ProcessEnv);
+    constructor(options: ClientOptions = {}, env = process.env) {
+        const settings = settingsOf(options, env);
         this.urls = settings.urls.map((url) => url.href);
         this.#transport = new Transport(settings);
         this.#holder = settings.holder;
+        this.#scope = JSON.stringify([this.urls.toSorted(), settings.zone ?? "default", settings.holder]);
     }
 
-    /** Takes a lock. Release it by `await using` or `release()`. */
-    async lock(name: string, options: LockOptions = {}): Promise<Lock> {
-        const { shared, permits = options.capacity === undefined ? undefined : 1, ...rest } = options;
-        return new Lock(await this.#claim(lockPath(name), { ...rest, permits, ...(shared && { mode: "shared" }) }));
+    /** Takes a lock, or several at once. Release it by `await using` or `release()`. */
+    async lock(names: Names, options: LockOptions = {}): Promise<Lock> {
+        const { shared, capacity, permits = capacity === undefined ? undefined : 1, reentrant, ...rest } = options;
+        const wanted = this.#wanted(names, { ...options, permits });
+        options.signal?.throwIfAborted();
+        const covering = reentrant ? coveringLock(wanted) : undefined;
+        if (covering) return covering.enter();
+        if (options.wait === undefined) await refuseDeadlock(wanted);
+        // Without a capacity, `permits` is for the limits.
+        const each = {
+            ...(shared && { mode: "shared" as const }),
+            ...(capacity !== undefined && { permits, capacity }),
+        };
+        const fields = {
+            ...rest,
+            limits: pairsJson(rest.limits),
+            permits: capacity === undefined ? permits : undefined,
+        };
+        const claim = isList(names)
+            ? this.#claim("locks", { ...fields, all: wanted.names.map((lock) => ({ lock, ...each })) })
+            : this.#claim(lockPath(names), { ...fields, ...each });
+        return new Lock(await claim, wanted);
+    }
+
+    /** Like `lock`, but returns `null` if the lock is not available. By default it does not wait. */
+    async tryLock(names: Names, options: LockOptions = {}): Promise<Lock | null> {
+        try {
+            return await this.lock(names, { ...options, wait: options.wait ?? 0 });
+        } catch (error) {
+            if (error instanceof NotAcquired) return null;
+            throw error;
+        }
     }
 
     /** Calls `work` under a lock. Rejects with a `LockLost` if the lock was lost meanwhile. */
-    async withLock<T>(name: string, ...block: Block<LockOptions, Lock, T>): Promise<T> {
-        return run(block, (options) => this.lock(name, options));
+    async withLock<T>(names: Names, ...block: WithOptions<LockOptions, Work<Lock, T>>): Promise<T> {
+        const [options, work] = split(block);
+        return (await this.lock(names, options)).run(work);
     }
 
-    /** Takes permits of all limits that apply to the pairs, such as `repo="web", user="ann"`. */
-    async limits(pairs: string, options: LimitsOptions = {}): Promise<Lock> {
-        return new Lock(await this.#claim("/locks", { ...options, limits: pairs }));
+    /**
+     * Returns a function that calls `work` under a lock. `names` may be a function of the same arguments.
+     * `currentLock()` gives `work` its lock.
+     */
+    wrap<This, Args extends unknown[], T>(
+        names: Names | ((...args: NoInferred<Args>) => Names),
+        ...block: WithOptions<LockOptions, (this: This, ...args: Args) => T | PromiseLike<T>>
+    ): (this: This, ...args: Args) => Promise<T> {
+        const [options, work] = split(block);
+        const take = (args: Args) =>
+            this.lock(typeof names === "function" ? names(...(args as NoInferred<Args>)) : names, options);
+        const wrapper = async function (this: This, ...args: Args) {
+            return (await take(args)).run(() => work.apply(this, args));
+        };
+        return Object.defineProperties(wrapper, { name: { value: work.name }, length: { value: work.length } });
+    }
+
+    /** Takes over a lock by the `name` and `token` of its grant. Rejects with a `LockLost` if that has ended. */
+    async adopt(name: Name, token: string, { renew = true, signal }: AdoptOptions = {}): Promise<Lock> {
+        return new Lock(await adopt(this.#transport, { path: lockPath(name), token, signal }, renew));
+    }
+
+    /** The holder of a lock (the first, if it has several), or `null`. */
+    async locked(name: Name, options: Cancellable = {}): Promise<Holder | null> {
+        return (await this.inspect(name, options)).holders[0] ?? null;
+    }
+
+    /** All holders of a lock, and the length of its queue. */
+    async inspect(name: Name, { signal }: Cancellable = {}): Promise<LockState> {
+        return stateOf((await read(this.#transport, name, signal)).body);
+    }
+
+    /** Yields the state of a lock, and then each change. It may skip brief ones. */
+    watch(name: Name, { signal }: Cancellable = {}): AsyncGenerator<LockState, never> {
+        return follow(this.#transport, name, stateOf, signal);
+    }
+
+    /** Takes permits of all limits that apply to the pairs, such as `{ repo: "web", user: "ann" }`. */
+    async limits(pairs: Pairs, options: LimitsOptions = {}): Promise<Lock> {
+        return new Lock(await this.#claim("locks", { ...options, limits: pairsJson(pairs) }));
     }
 
     /** Calls `work` with permits of all limits that apply to the pairs. */
-    async withLimits<T>(pairs: string, ...block: Block<LimitsOptions, Lock, T>): Promise<T> {
-        return run(block, (options) => this.limits(pairs, options));
+    async withLimits<T>(pairs: Pairs, ...block: WithOptions<LimitsOptions, Work<Lock, T>>): Promise<T> {
+        const [options, work] = split(block);
+        return (await this.limits(pairs, options)).run(work);
     }
 
     /** Adds a limit or an override (`LIMIT/OVERRIDE`), or changes its maximum. `Infinity` only counts. */
-    async setLimit(name: string, group: string, max: number, { signal }: Cancellable = {}): Promise<void> {
-        const body: api.PutLimitRequest = { group, max: count(max) };
-        await this.#transport.send({ method: "PUT", path: limitPath(name), body, signal });
+    async setLimit(name: string, group: Group, max: number, { signal }: Cancellable = {}): Promise<void> {
+        const body = { group: pairsJson(group), max: count(max) };
+        await this.#transport.send({ method: "PUT", path: limitPath(name), body, key: newKey(), signal });
     }
 
     async removeLimit(name: string, { signal }: Cancellable = {}): Promise<void> {
-        await this.#transport.send({ method: "DELETE", path: limitPath(name), signal });
+        await this.#transport.send({ method: "DELETE", path: limitPath(name), key: newKey(), signal });
     }
 
     /** Adds an item to a work queue. Returns its id. */
     async push(queue: string, data: string | Uint8Array, options: PushOptions = {}): Promise<string> {
-        const { signal, delay, attempts, ...rest } = options;
+        const { signal, channel, delay, attempts, ...rest } = options;
         const body: api.PushItemRequest = {
             ...rest,
-            ...(data instanceof Uint8Array ? { data_hex: Buffer.from(data).toString("hex") } : { data }),
+            ...(ArrayBuffer.isView(data) ? { data_hex: Buffer.from(data).toString("hex") } : { data }),
+            channel: pairsJson(channel),
             delay: delay === undefined ? undefined : span(millis("delay", delay)),
             attempts: attempts === undefined ? undefined : count(attempts),
         };
-        const path = `/queues/${encodeURIComponent(queue)}/items`;
-        return (await this.#transport.send<api.PushedBody>({ method: "POST", path, body, signal })).body.item;
+        const path = `queues/${encodeURIComponent(queue)}/items`;
+        const request = { method: "POST", path, body, key: newKey(), signal } as const;
+        return (await this.#transport.send<api.PushedBody>(request)).body.item;
     }
 
     /** Takes the next item of a work queue. End it by `done()` or `fail()`. */
     async take(queue: string, options: TakeOptions = {}): Promise<Item> {
-        const lease = await this.#claim(`/queues/${encodeURIComponent(queue)}:take`, options);
-        return new Item(lease, lease.grant.item as api.ItemBody);
+        const fields = { ...options, selector: pairsJson(options.selector) };
+        const lease = await this.#claim(`queues/${encodeURIComponent(queue)}:take`, fields);
+        return new Item(lease, lease.grant.item!);
     }
 
     /** Calls `work` with the next item. The item is done if `work` returns, and has failed if it throws. */
-    async withItem<T>(queue: string, ...block: Block<TakeOptions, Item, T>): Promise<T> {
-        return run(block, (options) => this.take(queue, options));
+    async withItem<T>(queue: string, ...block: WithOptions<TakeOptions, Work<Item, T>>): Promise<T> {
+        const [options, work] = split(block);
+        return (await this.take(queue, options)).run(work);
     }
 
     /** Waits until this client leads, and publishes the value. */
-    async campaign(name: string, value: string, options: ClaimOptions = {}): Promise<Leadership> {
-        const leadership = new Leadership(await this.#claim(lockPath(name), options));
+    async campaign(name: Name, value: string, options: CampaignOptions = {}): Promise<Leadership> {
+        const wanted = this.#wanted(name, {});
+        if (options.wait === undefined) await refuseDeadlock(wanted);
+        const leadership = new Leadership(await this.#claim(lockPath(name), options), wanted);
         try {
             await leadership.proclaim(value, options);
             leadership.check();
             return leadership;
         } catch (error) {
-            await briefly(leadership.resign());
+            await waitForCleanup(leadership.resign());
             throw error;
         }
     }
 
     /** The present leader of an election, if there is one. */
-    async leader(name: string, { signal }: Cancellable = {}): Promise<Leader | undefined> {
-        return leaderOf(
-            (await this.#transport.send<api.LockBody>({ method: "GET", path: lockPath(name), signal })).body,
-        );
+    async leader(name: Name, { signal }: Cancellable = {}): Promise<Leader | undefined> {
+        return leaderOf((await read(this.#transport, name, signal)).body);
     }
 
     /** Yields the present leader, and then each change of it or of its value. It may skip brief ones. */
-    async *observe(name: string, { signal }: Cancellable = {}): AsyncGenerator<Leader | undefined, never> {
-        let known: string | undefined;
-        for (;;) {
-            const { body, index } = await this.#transport.send<api.LockBody>({
-                method: "GET",
-                path: lockPath(name),
-                signal,
-            });
-            const leader = leaderOf(body);
-            const seen = JSON.stringify([leader]);
-            if (seen !== known) yield leader;
-            known = seen;
-            const path = `/events?lock=${encodeURIComponent(name)}&since=${index}&wait=${span(OBSERVE_MS.wait)}`;
-            await this.#transport.send({ method: "GET", path, ...OBSERVE_MS, signal });
-        }
+    observe(name: Name, { signal }: Cancellable = {}): AsyncGenerator<Leader | undefined, never> {
+        return follow(this.#transport, name, leaderOf, signal);
+    }
+
+    /**
+     * Sends any request of the HTTP API, with the client's retries, and returns its JSON, or else a `Buffer`.
+     * A path without a leading `/` is within the client's zone, such as `locks?prefix=deploy/`.
+     */
+    async request<Body = unknown>(
+        method: Request["method"],
+        path: string,
+        options: RequestOptions = {},
+    ): Promise<Body> {
+        const { body, token, headers, signal, wait = 0 } = options;
+        const isAsync = /[?&]async=true\b/i.test(path) || (body as { async?: unknown } | undefined)?.async === true;
+        const silence = millis("wait", wait);
+        // A change that waits is a claim, whose key does not expire.
+        const key = method === "GET" ? undefined : newKey(silence > 0 ? Infinity : undefined);
+        const request = { method, path, body, token, headers, signal, key, silence };
+        const accepted = { acceptsTicket: isAsync, acceptsBytes: method === "GET" };
+        return (await this.#transport.send<Body>({ ...request, ...accepted })).body;
+    }
+
+    /**
+     * Cancels waits and watches, and closes idle connections. Locks that are still being renewed are lost.
+     * It does not release them, because their work may still run: `release()` and the end of a block do.
+     */
+    async close(): Promise<void> {
+        this.#transport.close();
+        await Promise.allSettled(this.#claims); // each leaves its queue, or gives up after a second
+        this.#transport.closeIdleConnections();
+    }
+
+    async [Symbol.asyncDispose](): Promise<void> {
+        await this.close();
+    }
+
+    #wanted(names: Names, { shared = false, permits, capacity, limits }: LockOptions): Wanted {
+        if (isList(names) && names.length === 0) throw new TypeError("the list of locks is empty");
+        return {
+            scope: this.#scope,
+            names: [...new Set((isList(names) ? names : [names]).map(nameText))],
+            shared,
+            semaphore: permits !== undefined && capacity !== undefined ? { permits, capacity } : undefined,
+            limits: limits === undefined ? undefined : JSON.stringify(pairsJson(limits)),
+        };
     }
 
     /** The servers get all other options as they are, and so refuse a misspelt one. */
-    async #claim(path: string, options: ClaimOptions & Omit<api.AcquireLocksRequest, "ttl" | "wait">): Promise<Lease> {
-        const { ttl = "30s", wait = Infinity, renew = true, signal, ...rest } = options;
-        const fields = { holder: this.#holder, ...rest };
-        return acquire(this.#transport, {
+    async #claim<Options extends CampaignOptions>(path: string, options: Options): Promise<Lease> {
+        const { ttl: givenTtl = "30s", wait = Infinity, renew = true, lockDelay, signal, ...rest } = options;
+        const ttl = ttlMillis(givenTtl);
+        const delay = lockDelay === undefined ? 0 : millis("lockDelay", lockDelay);
+        const claim = acquire(this.#transport, {
             path,
-            fields,
-            ttl: millis("ttl", ttl),
+            fields: { holder: this.#holder, ...rest, ...(delay > 0 && { lock_delay: span(delay) }) },
+            ttl,
             wait: timeoutMillis("wait", wait),
-            renews: renew,
+            renews: renew && ttl < Infinity,
+            mayHaveDelay: delay > 0,
             signal,
         });
+        this.#claims.add(claim);
+        return claim.finally(() => this.#claims.delete(claim));
     }
 }
 
-async function run<Options, Held extends Lock, T>(
-    block: Block<Options, Held, T>,
-    take: (options?: Options) => Promise<Held>,
-): Promise<T> {
+/** `NoInfer`, for TypeScript before 5.4. */
+type NoInferred<T> = [T][T extends unknown ? 0 : never];
+
+function isList(names: Names): names is readonly Name[] {
+    return Array.isArray(names);
+}
+
+function split<Options, Work>(block: WithOptions<Options, Work>): [Options | undefined, Work] {
     const [options, work] = block.length === 1 ? [undefined, block[0]] : block;
     if (typeof work !== "function") throw new TypeError("the last argument must be the function to call");
-    return (await take(options)).run(work);
+    return [options, work];
 }
 
 function limitPath(name: string): string {
-    return `/limits/${encodeURIComponent(name).replace("%2F", "/overrides/")}`;
+    return `limits/${encodeURIComponent(name).replace("%2F", "/overrides/")}`;
 }
 
 function count(most: number): string {
     return most === Infinity ? "none" : String(most);
-}
-
-function leaderOf({ holders: [first], written }: api.LockBody): Leader | undefined {
-    if (!first) return undefined;
-    const value = written?.fence === first.fence ? written.value : undefined;
-    return { fence: first.fence, holder: first.holder, value: value || undefined };
 }

@@ -1,7 +1,7 @@
 import type { ProblemBody } from "./openapi.js";
 
 /** The servers' codes, and those that the client adds. */
-export type Code = ProblemBody["code"] | "lost" | "unavailable";
+export type Code = ProblemBody["code"] | "lost" | "unavailable" | "closed";
 
 /** A request failed. `problem` is the server's whole answer, if there is one. */
 export class TenureError extends Error {
@@ -19,6 +19,11 @@ export class TenureError extends Error {
 /** The lock is held, a limit has no room, or no item is ready: at once, or until the wait ended. */
 export class NotAcquired extends TenureError {
     override readonly name = "NotAcquired";
+
+    /** The names of the holders that were in the way. */
+    get holders(): string[] {
+        return holdersOf(this.problem);
+    }
 }
 
 /** The holder must not rely on its lock any more. */
@@ -39,11 +44,21 @@ export class Unavailable extends TenureError {
     }
 }
 
+/** The most holders in a message. */
+const NAMED_HOLDERS = 3;
+
+function holdersOf(problem: ProblemBody | undefined): string[] {
+    return [...new Set(problem?.holders?.map(({ holder }) => holder))];
+}
+
 /** The error for a server's refusal. */
 export function refusal(problem: ProblemBody): TenureError {
     const isBusy = ["held", "limited", "wait-timeout", "no-item", "cancelled"].includes(problem.code);
     const field = problem.field ? `${problem.field}: ` : "";
-    const message = `${field}${problem.detail} (${problem.code})`;
+    const holders = holdersOf(problem);
+    const more = holders.length > NAMED_HOLDERS ? " and others" : "";
+    const heldBy = holders.length > 0 ? `; held by ${holders.slice(0, NAMED_HOLDERS).join(", ")}${more}` : "";
+    const message = `${field}${problem.detail} (${problem.code})${heldBy}`;
     return new (isBusy ? NotAcquired : TenureError)(problem.code, message, { problem });
 }
 

@@ -1,22 +1,33 @@
+// "Renew a lease" of docs/RETRIES.md.
+import { onAbort } from "./abort.js";
 import { LockLost, hasCode } from "./errors.js";
+import type { Log } from "./log.js";
+import { lockPath } from "./names.js";
 import type { GrantBody, RenewedBody } from "./openapi.js";
-import { now } from "./time.js";
-import { type Request, type Transport, lockPath } from "./transport.js";
+import type { Answer } from "./outcome.js";
+import { now, onResume, timerMillis } from "./time.js";
+import type { Request, Transport } from "./transport.js";
 
 /** The cluster's clock may run fast by 0.05 %, and the client's slow by as much. */
 const TRUSTED = 0.999;
 /** The work gets a quarter of the ttl to stop, and at most this. */
 const STOP_MS = 4000;
-/** After a sixth of the ttl, and at most this, a renewal also goes to the next server. */
-const SILENCE_MS = 5000;
-/** Timers stand still while the machine is suspended, so none is longer. */
-const LOOK_MS = 1000;
+
+export type Grant = Pick<GrantBody, "lock" | "token" | "fence" | "all" | "item" | "remaining_ms">;
+
+export interface LeaseTerms {
+    /** `Infinity` for a static lock. */
+    ttl: number;
+    renews: boolean;
+    /** Whether the grant may have a lock delay. */
+    mayHaveDelay: boolean;
+}
 
 /** Renews one grant, and decides how long its holder may rely on it. */
 export class Lease {
+    readonly grant: Grant;
+    readonly terms: LeaseTerms;
     readonly #transport: Transport;
-    readonly #grant: GrantBody;
-    readonly #ttl: number;
     readonly #lost = new AbortController();
     readonly #stopped = new AbortController();
     /** When the client sent the request from which the lease counts. */
@@ -25,25 +36,26 @@ export class Lease {
     #isRevoked = false;
     #isRenewing = false;
     #timer: NodeJS.Timeout | undefined;
+    #registrations: (() => void)[] = [];
 
     /** `sent` is when the client first sent the claim. */
-    constructor(transport: Transport, grant: GrantBody, ttl: number, sent: number) {
+    constructor(transport: Transport, grant: Grant, terms: LeaseTerms, sent: number) {
         this.#transport = transport;
-        this.#grant = grant;
-        this.#ttl = ttl;
+        this.grant = grant;
+        this.terms = terms;
         this.#sent = sent;
-        this.#length = Math.min(ttl, grant.remaining_ms ?? ttl);
+        this.#length = Math.min(terms.ttl, grant.remaining_ms ?? Infinity);
     }
 
-    get grant(): GrantBody {
-        return this.#grant;
+    get log(): Log {
+        return this.#transport.log;
     }
 
-    /** The client's patience, or the rest of the lease if that is shorter. */
     get patience(): number {
-        return Math.min(this.#transport.patience, this.left);
+        return this.#transport.patience;
     }
 
+    /** Aborts at the loss. */
     get signal(): AbortSignal {
         return this.#lost.signal;
     }
@@ -57,46 +69,51 @@ export class Lease {
         return this.#sent + this.#length * TRUSTED - now();
     }
 
-    get #untilLoss(): number {
-        return this.left - Math.min(this.#ttl / 4, STOP_MS);
+    get untilLoss(): number {
+        return this.left - Math.min(this.terms.ttl / 4, STOP_MS);
     }
 
-    get #untilRenewal(): number {
-        return this.#sent + this.#ttl / 3 - now();
+    get untilRenewal(): number {
+        return this.#sent + this.terms.ttl / 3 - now();
     }
 
     /** Whether the holder may rely on the lease. It reads the clock, since a timer may be overdue. */
     holds(): boolean {
-        if (!this.#stopped.signal.aborted && this.#untilLoss <= 0) {
+        if (!this.#stopped.signal.aborted && this.untilLoss <= 0) {
             this.lose(this.#isRevoked ? "an operator revoked it" : "it was not renewed in time");
         }
         return !this.#stopped.signal.aborted;
     }
 
-    /** Begins to watch the lease. One that is old by the time of its grant is renewed first. */
-    async start(renews: boolean, signal: AbortSignal | undefined): Promise<void> {
-        if (this.#untilRenewal <= 0) await this.#renew({ signal });
-        this.#tick(renews);
+    /** Begins to renew the lease, and to watch for its end. */
+    start(): void {
+        const { closed } = this.#transport;
+        closed.throwIfAborted();
+        if (this.#length === Infinity) return;
+        this.#registrations = [onResume(() => this.#tick())];
+        if (this.terms.renews) this.#registrations.push(onAbort(closed, () => this.lose("its client was closed")));
+        this.#tick();
     }
 
     /** Ends the renewals. */
     stop(): void {
         clearTimeout(this.#timer);
-        this.#stopped.abort();
+        for (const unregister of this.#registrations.splice(0)) unregister();
+        this.#stopped.abort("stopped"); // the default reason would cost a stack trace
     }
 
     lose(why: string, cause?: unknown): void {
+        if (this.signal.aborted) return;
         this.stop();
-        this.#lost.abort(new LockLost(`the lock ${this.#grant.lock} is lost: ${why}`, cause ? { cause } : {}));
+        const loss = new LockLost(`the lock ${this.grant.lock} is lost: ${why}`, cause ? { cause } : {});
+        const isExpected = !this.terms.renews && this.untilLoss <= 0;
+        this.log.write(isExpected ? "debug" : "warn", loss.message);
+        this.#lost.abort(loss);
     }
 
-    /** Sends a request with the grant's token. `verb` follows the lock's address. */
-    async send<Body>(verb: string, request: Omit<Request, "path" | "token">) {
-        return this.#transport.send<Body>({
-            ...request,
-            path: lockPath(this.#grant.lock) + verb,
-            token: this.#grant.token,
-        });
+    /** Sends a request with the grant's token. `verb` follows the lock's path. */
+    send<Body>(verb: string, request: Omit<Request, "path" | "token">): Promise<Answer<Body>> {
+        return this.#transport.send({ ...request, path: lockPath(this.grant.lock) + verb, token: this.grant.token });
     }
 
     /** Takes a refusal that says that the grant has ended for a loss. Returns the error to throw. */
@@ -106,37 +123,35 @@ export class Lease {
         return this.signal.reason;
     }
 
-    async #renew(options: Pick<Request, "signal" | "patience">): Promise<void> {
-        const { body, sent } = await this.send<RenewedBody>("", {
-            method: "PATCH",
-            silence: Math.min(this.#ttl / 6, SILENCE_MS),
-            ...options,
-        });
+    async renew(options: Pick<Request, "signal" | "patience" | "background">): Promise<void> {
+        this.onRenewed(await this.send("", { method: "PATCH", timeout: this.terms.ttl / 6, ...options }));
+    }
+
+    onRenewed({ body, sent }: Answer<RenewedBody>): void {
         this.#sent = sent;
         this.#length = Math.min(body.ttl_ms, body.revoked_ms ?? Infinity);
         this.#isRevoked ||= typeof body.revoked_ms === "number";
     }
 
-    #tick(renews: boolean): void {
+    /** Does what is due, and sets the timer for the next renewal or the loss. */
+    #tick(): void {
         clearTimeout(this.#timer);
         if (!this.holds()) return;
-        if (renews && !this.#isRenewing && this.#untilRenewal <= 0) void this.#renewInBackground();
-        const untilRenewal = renews && !this.#isRenewing ? this.#untilRenewal : Infinity;
-        this.#timer = setTimeout(
-            () => this.#tick(renews),
-            Math.max(1, Math.min(untilRenewal, this.#untilLoss, LOOK_MS)),
-        );
+        const { renews } = this.terms;
+        if (renews && !this.#isRenewing && this.untilRenewal <= 0) void this.#renewInBackground();
+        const untilRenewal = renews && !this.#isRenewing ? this.untilRenewal : Infinity;
+        this.#timer = setTimeout(() => this.#tick(), timerMillis(Math.min(untilRenewal, this.untilLoss)));
         if (!renews) this.#timer.unref();
     }
 
     async #renewInBackground(): Promise<void> {
         this.#isRenewing = true;
         try {
-            await this.#renew({ signal: this.#stopped.signal, patience: Infinity });
+            await this.renew({ signal: this.#stopped.signal, patience: Infinity, background: true });
         } catch (error) {
             if (this.holds()) this.lose(`its renewal failed: ${(error as Error).message}`, error);
         }
         this.#isRenewing = false;
-        this.#tick(true);
+        this.#tick();
     }
 }

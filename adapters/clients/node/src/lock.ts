@@ -1,18 +1,38 @@
+import { type Wanted, runBlock } from "./blocks.js";
+import { Ending, type Verb } from "./ending.js";
 import { LockLost, hasCode } from "./errors.js";
 import type { Lease } from "./lease.js";
-import type { ItemBody, ReleasedBody, WriteOnLockRequest } from "./openapi.js";
-import { briefly } from "./time.js";
+import type { ItemBody, WriteOnLockRequest } from "./openapi.js";
+import { newKey } from "./transport.js";
+
+/**
+ * Warns about a lock that the program cannot release any more. The renewals go on, because the work may:
+ * a `main` that starts a service returns, and optimized code drops a variable that is still in scope.
+ */
+const forgotten = new FinalizationRegistry<Lease>((lease) => {
+    if (!lease.holds()) return;
+    const advice = "keep a reference and release it, or use withLock";
+    lease.log.write("warn", `the lock ${lease.grant.lock} has no reference, and is renewed until the exit: ${advice}`);
+});
 
 /** A lock that this program holds. While the client renews it, it keeps the process alive. */
 export class Lock implements AsyncDisposable {
     readonly #lease: Lease;
-    #ended: Promise<void> | undefined;
+    readonly #wanted: Wanted | undefined;
+    readonly #ending: Ending;
+    /** It has been released, while other entries of the same grant go on. */
+    #hasLeft = false;
 
     /** @internal */
-    constructor(lease: Lease) {
+    constructor(lease: Lease, wanted?: Wanted, ending = new Ending(lease)) {
         this.#lease = lease;
+        this.#wanted = wanted;
+        this.#ending = ending;
+        ending.entries += 1;
+        if (lease.terms.renews) forgotten.register(this, lease, this);
     }
 
+    /** The name as the servers write it. Of several locks, it is the one that sorts first. */
     get name(): string {
         return this.#lease.grant.lock;
     }
@@ -22,7 +42,7 @@ export class Lock implements AsyncDisposable {
         return this.#lease.grant.fence;
     }
 
-    /** The secret that renews and releases the lock. */
+    /** The secret that renews and releases the lock. Another process can `adopt` the lock with it. */
     get token(): string {
         return this.#lease.grant.token;
     }
@@ -35,7 +55,7 @@ export class Lock implements AsyncDisposable {
 
     /** Whether the program may rely on the lock. It reads the clock, so it is right in a blocked event loop. */
     get held(): boolean {
-        return this.#lease.holds();
+        return !this.#hasLeft && this.#lease.holds();
     }
 
     /** Whether an operator wants the lock back. The signal aborts before the operator's time is over. */
@@ -49,72 +69,74 @@ export class Lock implements AsyncDisposable {
         if (!this.held) throw new LockLost(`the lock ${this.name} was released`);
     }
 
-    /** Releases the lock. If no server answers, the lock ends with its ttl. */
+    /** Stops the renewals, and releases the lock. After an `Unavailable` it can be called again. */
     async release(): Promise<void> {
-        await this.end(() => this.#release());
+        await this.end("release");
     }
 
     /** Calls `work`, and then gives the lock back. Rejects with a `LockLost` if it was lost meanwhile. */
     async run<T>(work: (lock: this) => T | PromiseLike<T>): Promise<T> {
+        forgotten.unregister(this); // a block that never ends holds its lock on purpose
         let result: T;
         try {
             this.check();
-            result = await work(this);
+            result = await runBlock({ lock: this, wanted: this.#wanted }, () => work(this));
         } catch (cause) {
             const loss: unknown = this.signal.reason;
-            await this.leave(false).catch(() => {}); // the work's error says more
+            await this.#leave(false).catch((error: unknown) => this.#warnOfFailedEnd(error));
             throw loss instanceof LockLost && loss !== cause ? new LockLost(loss.message, { cause }) : cause;
         }
-        await this.leave(true);
+        await this.#leave(true);
         this.signal.throwIfAborted();
         return result;
     }
 
     /** Rejects with a `LockLost` if the lock was lost. If the block threw too, both are in a `SuppressedError`. */
     async [Symbol.asyncDispose](): Promise<void> {
-        await this.leave(false);
+        await this.#leave(false);
         this.signal.throwIfAborted();
     }
 
-    /** Gives the lock back after a block, which is known to have succeeded or not. */
-    protected async leave(_hasSucceeded: boolean): Promise<void> {
-        await this.release();
+    /** @internal Another entry of the same grant, which is released with its last entry. */
+    enter(): Lock {
+        return new Lock(this.#lease, this.#wanted, this.#ending);
     }
 
-    /** Gives the lock back by `how`, or repeats the outcome of an earlier call. */
-    protected async end(how: () => Promise<void>): Promise<void> {
-        if (this.#ended) return this.#ended;
-        const wasHeld = this.held;
-        this.#lease.stop();
-        this.#ended = wasHeld ? how() : briefly(this.abandon());
-        return this.#ended;
+    /** @internal */
+    protected async end(verb: Verb): Promise<void> {
+        forgotten.unregister(this);
+        if (this.#hasLeft) return;
+        if (this.#ending.entries === 1) return this.#ending.end(verb);
+        this.#ending.entries -= 1;
+        this.#hasLeft = true;
     }
 
-    /** Gives back what may be left of a lost lock. */
-    protected async abandon(): Promise<void> {
-        await this.#lease.send("", { method: "DELETE", background: true });
-    }
-
-    async #release(): Promise<void> {
-        const lease = this.#lease;
+    /** Ends a block, which is known to have succeeded or not. A call that the block has made itself counts. */
+    async #leave(hasSucceeded: boolean): Promise<void> {
+        const verb = this.#ending.verb ?? (this.#lease.grant.item ? (hasSucceeded ? "done" : "fail") : "release");
         try {
-            const { body } = await lease.send<ReleasedBody>("", { method: "DELETE", patience: lease.patience });
-            if (body.already && lease.left > 0) lease.lose("it had ended before its release");
+            await this.end(verb);
         } catch (error) {
-            if (!hasCode(error, "unavailable")) throw error;
+            // The work was done under the lock, and the lock ends with its ttl.
+            const isHarmless = verb === "release" && hasCode(error, "unavailable") && this.#lease.left < Infinity;
+            if (!isHarmless) throw error;
+            this.#warnOfFailedEnd(error);
         }
+    }
+
+    #warnOfFailedEnd(error: unknown): void {
+        if (hasCode(error, "lost")) return;
+        this.#lease.log.write("warn", `the lock ${this.name} may not be released: ${(error as Error).message}`);
     }
 }
 
 /** An item of a work queue, with the lock of its channel. `release()` puts it back, and counts no attempt. */
 export class Item extends Lock {
-    readonly #lease: Lease;
     readonly #item: ItemBody;
 
     /** @internal */
     constructor(lease: Lease, item: ItemBody) {
         super(lease);
-        this.#lease = lease;
         this.#item = item;
     }
 
@@ -142,27 +164,17 @@ export class Item extends Lock {
         return this.#item.attempts;
     }
 
-    /** Removes the item from its queue. Rejects with a `LockLost` if a worker will get it again. */
+    /**
+     * Removes the item from its queue. Rejects with a `LockLost` if a worker may get it again.
+     * After an `Unavailable` it can be called again.
+     */
     async done(): Promise<void> {
-        await this.end(() => this.#report(":done"));
-        this.signal.throwIfAborted();
+        await this.end("done");
     }
 
     /** Reports a failed attempt. So does the end of `await using` without `done()`. */
     async fail(): Promise<void> {
-        await this.end(() => this.#report(":fail"));
-    }
-
-    protected override async leave(hasSucceeded: boolean): Promise<void> {
-        await (hasSucceeded ? this.done() : this.fail());
-    }
-
-    protected override async abandon(): Promise<void> {
-        await this.#lease.send(":fail", { method: "POST", background: true });
-    }
-
-    async #report(verb: ":done" | ":fail"): Promise<void> {
-        await this.#lease.send(verb, { method: "POST" }).catch((error) => Promise.reject(this.#lease.explain(error)));
+        await this.end("fail");
     }
 }
 
@@ -171,20 +183,20 @@ export class Leadership extends Lock {
     readonly #lease: Lease;
 
     /** @internal */
-    constructor(lease: Lease) {
-        super(lease);
+    constructor(lease: Lease, wanted: Wanted) {
+        super(lease, wanted);
         this.#lease = lease;
     }
 
     /** Publishes a value of at most 4 KiB, such as the leader's address. */
-    async proclaim(value: string, options: { signal?: AbortSignal } = {}): Promise<void> {
+    async proclaim(value: string, { signal }: { signal?: AbortSignal } = {}): Promise<void> {
         this.check();
-        const request = {
-            method: "POST",
-            body: { value } satisfies WriteOnLockRequest,
-            signal: options.signal,
-        } as const;
-        await this.#lease.send(":write", request).catch((error) => Promise.reject(this.#lease.explain(error)));
+        const body: WriteOnLockRequest = { value };
+        try {
+            await this.#lease.send(":write", { method: "POST", body, key: newKey(), signal });
+        } catch (error) {
+            throw this.#lease.explain(error);
+        }
     }
 
     /** Gives up the lead. */

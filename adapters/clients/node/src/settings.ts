@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
+import { Log, type Logger } from "./log.js";
 import { type Duration, timeoutMillis } from "./time.js";
 
 export interface ClientOptions {
@@ -18,6 +19,10 @@ export interface ClientOptions {
     holder?: string;
     /** How long the client tries a request while no server answers. Default: 30 s. */
     patience?: Duration;
+    /** Gets warnings and retries. Default: process warnings, and `NODE_DEBUG=tenure`. */
+    logger?: Logger;
+    /** The W3C trace context of requests, or a function that returns the caller's current one. */
+    traceparent?: string | (() => string | undefined);
 }
 
 /** The likely place of a server's HTTP port, which is one below its native port. */
@@ -36,6 +41,8 @@ export interface Settings {
     zone: string | undefined;
     holder: string;
     patience: number;
+    log: Log;
+    traceparent: () => string | undefined;
 }
 
 const DEVELOPMENT = "127.0.0.1:7600,127.0.0.1:7610,127.0.0.1:7620";
@@ -43,11 +50,11 @@ const HTTP_PORT = 7600;
 const PEM = "-----BEGIN CERTIFICATE-----";
 
 export function settingsOf(options: ClientOptions, env: Record<string, string | undefined>): Settings {
-    const { urls, apiKey, ca, zone, holder, patience, ...unknown } = options;
+    const { urls, apiKey, ca, zone, holder, patience, logger, traceparent, ...unknown } = options;
     const [misspelt] = Object.keys(unknown);
     if (misspelt)
         throw new TypeError(
-            `a client has no option "${misspelt}": it takes { urls, apiKey, ca, zone, holder, patience }`,
+            `a client has no option "${misspelt}": it takes { urls, apiKey, ca, zone, holder, patience, logger, traceparent }`,
         );
     const authority = authorityOf(ca || bare(env["TENURE_CA"]));
     const named = urls ?? bare(env["TENURE_URLS"]);
@@ -63,6 +70,8 @@ export function settingsOf(options: ClientOptions, env: Record<string, string | 
         zone: bare(zone ?? env["TENURE_ZONE"]),
         holder: holder ?? `${hostname()}:${process.pid}`,
         patience: timeoutMillis("patience", patience ?? "30s"),
+        log: new Log(logger),
+        traceparent: typeof traceparent === "function" ? traceparent : () => traceparent,
     };
 }
 

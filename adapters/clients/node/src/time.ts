@@ -29,6 +29,14 @@ export function millis(name: string, duration: Duration): number {
     );
 }
 
+/** The milliseconds of a ttl. That of a static lock is `Infinity`. */
+export function ttlMillis(ttl: Duration): number {
+    if (/^\s*none\s*$/i.test(String(ttl))) return Infinity;
+    const ms = timeoutMillis("ttl", ttl);
+    if (ms < Infinity) return ms;
+    throw new RangeError(`ttl is "${ttl}": the client renews a lock anyway, and "none" makes it outlast a crash`);
+}
+
 /** The milliseconds of the timeout `name`, which may also be `"forever"` or `"unlimited"`. */
 export function timeoutMillis(name: string, duration: Duration): number {
     return /^\s*(forever|unlimited)\s*$/i.test(String(duration)) ? Infinity : millis(name, duration);
@@ -37,6 +45,11 @@ export function timeoutMillis(name: string, duration: Duration): number {
 /** A time as the servers read it. */
 export function span(ms: number): string {
     return `${Math.ceil(ms)}ms`;
+}
+
+/** A time that `setTimeout` accepts. */
+export function timerMillis(ms: number): number {
+    return Math.min(Math.max(Math.ceil(ms), 1), 2 ** 31 - 1);
 }
 
 /** A smaller difference between the two clocks is rounding, or a normal correction. */
@@ -57,12 +70,29 @@ export function now(): number {
     return read.steady + suspended;
 }
 
-/** How long a caller waits for a cleanup. */
-const CLEANUP_MS = 1000;
+/** How often the client looks for a suspend. */
+const SUSPEND_CHECK_MS = 1000;
 
-/** Waits a moment for a cleanup, which then goes on in the background. Its failure is ignored. */
-export async function briefly(cleanup: Promise<unknown>): Promise<void> {
-    let timer: NodeJS.Timeout | undefined;
-    await Promise.race([cleanup.catch(() => {}), new Promise((resolve) => (timer = setTimeout(resolve, CLEANUP_MS)))]);
-    clearTimeout(timer);
+const resumeCallbacks = new Set<() => void>();
+let suspendCheck: NodeJS.Timeout | undefined;
+
+/**
+ * Calls `callback` within a second after each suspend of the machine, during which timers stand still.
+ * All callbacks share one timer. Returns a function that unregisters the callback.
+ */
+export function onResume(callback: () => void): () => void {
+    let known = suspended;
+    resumeCallbacks.add(callback);
+    suspendCheck ??= setInterval(() => {
+        now();
+        if (known === suspended) return;
+        known = suspended;
+        for (const each of resumeCallbacks) each();
+    }, SUSPEND_CHECK_MS).unref();
+    return () => {
+        resumeCallbacks.delete(callback);
+        if (resumeCallbacks.size > 0) return;
+        clearInterval(suspendCheck);
+        suspendCheck = undefined;
+    };
 }

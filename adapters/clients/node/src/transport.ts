@@ -1,235 +1,232 @@
+// "Send a request" of docs/RETRIES.md.
 import { randomUUID } from "node:crypto";
-import { TenureError, Unavailable, hasCode, refusal } from "./errors.js";
-import { type Incoming, Server, Untrusted } from "./exchange.js";
-import type { ProblemBody } from "./openapi.js";
+import { type WaitOptions, throwIfAborted, within } from "./abort.js";
+import { TenureError, Unavailable, refusal } from "./errors.js";
+import type { Log } from "./log.js";
+import type { Accepted, Answer, Attempt, Failure, Final, Outcome } from "./outcome.js";
+import { TIMEOUT, failureOf, isFinal, outcomeOf } from "./outcome.js";
+import { Schedule, TIMEOUT_MS } from "./schedule.js";
+import { type Exchange, type Outgoing, Server } from "./server.js";
 import type { Settings } from "./settings.js";
 import { now } from "./time.js";
+import { CHECK_MS, waitAt } from "./wait.js";
 
-/** After so much silence the client also asks the next server. It doubles each time. */
-const SILENCE_MS = { first: 1000, most: 10_000 };
-/** The pause after all servers have failed. It doubles, too. */
-const PAUSE_MS = { first: 50, most: 500 };
-const OPEN_ATTEMPTS = 3;
 /** The servers remember an `Idempotency-Key` for a minute, and a request takes effect within 10 s. */
 const KEY_MS = 49_000;
 const NO_SERVER = "no server listens (set `urls` or TENURE_URLS, or run `tenure serve --dev`)";
 
-export interface Request {
+/** An `Idempotency-Key`, and the time after which no attempt may have it. */
+export interface Key {
+    value: string;
+    expires: number;
+}
+
+export function newKey(lifetime = KEY_MS): Key {
+    return { value: randomUUID(), expires: now() + lifetime };
+}
+
+export interface Request extends Accepted {
     method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
-    /** The address within the zone, such as `/locks/a`. */
+    /** The path within the zone, such as `locks/a`, or with a leading `/` that at the server. */
     path: string;
     /** The fields, or a function that makes them for each attempt. */
     body?: object | (() => object);
+    headers?: Record<string, string>;
     token?: string;
-    /** The `Idempotency-Key`. By default a change gets a new one; a renewal needs none. */
-    key?: string;
-    /** A fixed time after which the client also asks the next server. */
-    silence?: number;
-    /** How long the request may wait at the servers. Meanwhile silence uses up no patience. */
+    /** Every change needs one, except a renewal. */
+    key?: Key;
+    /** The first timeout, if it is below the usual one. */
+    timeout?: number;
+    /** For a claim: how long it may wait. Checks of the server then replace the timeout. */
     wait?: number;
-    /** Whether 202 is an answer. Otherwise the request is repeated. */
-    takesTicket?: boolean;
+    /** For other requests: how long a healthy server may be silent. It is added to the timeout. */
+    silence?: number;
     /** Default: the client's patience. */
     patience?: number;
     signal?: AbortSignal;
-    /** The request keeps no process alive. */
+    /** The request gives something back, so it also works after `close()`. */
+    isCleanup?: boolean;
+    /** The request keeps no process alive, and belongs to no trace. */
     background?: boolean;
 }
 
-export interface Answer<Body> {
-    body: Body;
-    /** When the client sent the attempt that was answered. */
-    sent: number;
-    /** The position of the answer in the log. */
-    index: string;
-}
-
-/** The address of a lock within its zone. The names `.` and `..` need quotes there. */
-export function lockPath(name: string): string {
-    if (typeof name !== "string" || name === "")
-        throw new TypeError("the name of a lock must be a string, and not empty");
-    return `/locks/${encodeURIComponent(name.replace(/^\.\.?$/, '"$&"'))}`;
-}
-
-type Outcome = Answer<unknown> | Error;
-
-interface Attempt {
-    server: Server;
-    closer: AbortController;
-    outcome: Promise<Outcome>;
-}
-
-/**
- * Repeats a request at one server after another, until one knows its outcome. A silent attempt stays
- * open meanwhile: so a slow network costs no renewal, and a waiting claim always has a connection.
- */
+/** Sends a request to one server after another, until one knows its outcome. */
 export class Transport {
     readonly #settings: Settings;
     readonly #servers: Server[];
-    #preferred = 0;
+    readonly #closer = new AbortController();
+    /** The checks that are under way. All waiting claims share them. */
+    readonly #checks = new Map<Server, Promise<Failure | undefined>>();
+    /** The server that answered last. */
+    #preferred: Server;
     /** The `Lock-Index` of the last answer, by which the servers refuse a late copy. */
     #index = "0";
+    /** How long the last answered attempt took. */
+    #latency = 0;
 
     constructor(settings: Settings) {
         this.#settings = settings;
         this.#servers = settings.urls.map((url) => new Server(url, settings.ca));
+        this.#preferred = this.#servers[0]!;
     }
 
     get patience(): number {
         return this.#settings.patience;
     }
 
-    async send<Body>(request: Request): Promise<Answer<Body>> {
-        const needsKey = request.key === undefined && !["GET", "PATCH"].includes(request.method);
-        const patience = Math.min(request.patience ?? this.patience, needsKey ? KEY_MS : Infinity);
-        const open: Attempt[] = [];
-        try {
-            return (await this.#repeat(
-                { ...request, ...(needsKey && { key: randomUUID() }) },
-                patience,
-                open,
-            )) as Answer<Body>;
-        } finally {
-            for (const attempt of open) attempt.closer.abort();
+    get log(): Log {
+        return this.#settings.log;
+    }
+
+    /** Aborts when the client is closed. */
+    get closed(): AbortSignal {
+        return this.#closer.signal;
+    }
+
+    /** Cancels all requests except cleanups, and refuses new ones. */
+    close(): void {
+        this.#closer.abort(new TenureError("closed", "the client is closed: make a new one"));
+    }
+
+    closeIdleConnections(): void {
+        for (const server of this.#servers) server.closeIdleConnections();
+    }
+
+    async send<Body>(given: Request): Promise<Answer<Body>> {
+        const request = this.#traced(given);
+        const options = this.#waitOptions(request);
+        const schedule = this.#schedule(request);
+        const failures = new Map<Server, Failure>();
+        let server = this.#preferred;
+        for (;;) {
+            throwIfAborted(options);
+            const index = this.#index; // before the clock: one from after a long pause would let a late copy pass
+            if (schedule.left <= 0) throw this.#unavailable(failures);
+
+            const outcome = await this.#try(server, request, index, schedule, options);
+            if (isFinal(outcome)) return this.#finish(server, outcome) as Answer<Body>;
+            if (outcome.kind === "late" && this.#index !== index) continue;
+
+            this.log.write("debug", `${request.method} ${request.path} failed at ${server.origin}: ${outcome.message}`);
+            failures.set(server, outcome);
+            if (this.#servers.every((each) => failures.get(each)?.kind === "rejected"))
+                throw this.#unavailable(failures);
+            // A proxy that has lost one connection may have lost all.
+            if (outcome.kind === "timeout") server.closeIdleConnections();
+            const pause = schedule.onFailure(outcome);
+            if (pause > 0) await within(pause, [], options);
+            server = this.#servers[this.#servers.indexOf(server) + 1] ?? this.#servers[0]!;
         }
     }
 
-    async #repeat(request: Request, patience: number, open: Attempt[]): Promise<Answer<unknown>> {
-        const count = this.#servers.length;
-        let first = this.#preferred;
-        const last = now() + (request.wait ?? 0) + patience;
-        const failures = new Map<Server, Error>();
-        let end = last;
-        let silence = request.silence ?? SILENCE_MS.first;
-        let rest = PAUSE_MS.first;
-        let index = this.#index;
-        for (let turn = 0; ; turn += 1) {
-            request.signal?.throwIfAborted();
-            if (open.length === OPEN_ATTEMPTS) open.shift()?.closer.abort();
-            open.push(this.#attempt(this.#servers[(first + turn) % count] as Server, request, index));
-            let next = Math.min(now() + silence, last);
-            let isSilent = true;
-            for (let ended; (ended = await firstOf(open, next - now(), request)); isSilent = false) {
-                const { server, outcome } = ended;
-                if (!(outcome instanceof Error) || isFinal(outcome)) {
-                    this.#preferred = this.#servers.indexOf(server);
-                    if (outcome instanceof Error) throw outcome;
-                    emitWarnings(outcome.body);
-                    return outcome;
-                }
-                failures.set(server, outcome);
-                end = Math.min(end, now() + patience);
-                if (this.#servers.every((each) => isLasting(failures.get(each))))
-                    throw this.#unavailable(failures);
-                if (hasCode(outcome, "late") && this.#index !== index) {
-                    // The same server accepts the index of its answer, so it has the next turn.
-                    first = (this.#servers.indexOf(server) + count - ((turn + 1) % count)) % count;
-                    next = now();
-                    continue;
-                }
-                const asked = outcome instanceof TenureError ? (outcome.problem?.retry_after_ms ?? 0) : 0;
-                const isRoundOver = (turn + 1) % count === 0;
-                if (isRoundOver) rest = Math.min(rest * 2, PAUSE_MS.most);
-                next = Math.min(next, now() + (isRoundOver ? Math.max(asked, rest * (0.25 + Math.random() / 2)) : 0));
-            }
-            if (isSilent) {
-                end = last; // the request may be waiting there
-                silence = request.silence ?? Math.min(silence * 2, SILENCE_MS.most);
-            }
-            index = this.#index; // before the clock: one from after a long pause would let a copy pass
-            if (now() >= end) throw this.#unavailable(failures);
-        }
+    #traced(request: Request): Request {
+        const traceparent = request.background ? undefined : this.#settings.traceparent();
+        return traceparent ? { ...request, headers: { traceparent, ...request.headers } } : request;
     }
 
-    #attempt(server: Server, request: Request, index: string): Attempt {
-        const { zone } = this.#settings;
-        const apiKey = this.#settings.apiKey();
-        const body = JSON.stringify(typeof request.body === "function" ? request.body() : request.body);
-        const headers = {
-            ...(apiKey && { authorization: `Bearer ${apiKey}` }),
-            ...(request.token && { "lock-token": request.token }),
-            ...(request.key && { "idempotency-key": request.key }),
-            ...(needsDeadline(request) && { "sent-after": index }),
-            ...(request.body && { "content-type": "application/json" }),
-        };
-        const { method, background = false } = request;
-        const path = (zone === undefined ? "/v1" : `/v1/zones/${encodeURIComponent(zone)}`) + request.path;
-        const closer = new AbortController();
-        const sent = now();
-        const outcome = server.exchange({ method, path, headers, body, signal: closer.signal, background }).then(
-            (incoming) => {
-                this.#index = String(incoming.headers["lock-index"] ?? this.#index);
-                return read(incoming, sent, request.takesTicket ?? false);
-            },
-            (error: Error) => error,
-        );
-        return { server, closer, outcome };
+    #waitOptions({ signal, isCleanup, background }: Request): WaitOptions {
+        return { signals: [...(signal ? [signal] : []), ...(isCleanup ? [] : [this.closed])], background };
     }
 
-    #unavailable(failures: Map<Server, NodeJS.ErrnoException>): Unavailable {
-        const each = this.#servers.map((server) => {
-            const failure = failures.get(server);
-            // The error for a host with several addresses has only a code.
-            return `${server.origin}: ${failure?.message.trim() || failure?.code || "no answer"}`;
+    #schedule({ patience = this.patience, timeout, wait = 0, silence = 0, key }: Request): Schedule {
+        const deadline = Math.min(now() + wait + silence + patience, key?.expires ?? Infinity);
+        return new Schedule({
+            timeout: this.#firstTimeout(timeout),
+            patience,
+            deadline,
+            servers: this.#servers.length,
         });
-        const hasNone = this.#servers.every((server) => failures.get(server)?.code === "ECONNREFUSED");
+    }
+
+    #firstTimeout(wanted = Infinity): number {
+        return Math.min(Math.max(Math.min(wanted, TIMEOUT_MS.first), 2 * this.#latency), TIMEOUT_MS.most);
+    }
+
+    /** Makes one attempt. Its connection is free or closed afterwards. */
+    async #try(server: Server, request: Request, index: string, schedule: Schedule, options: WaitOptions) {
+        if (request.wait) {
+            const send = (isNew: boolean) => this.#attempt(server, request, this.#index, isNew);
+            return waitAt({ send, check: () => this.#check(server) }, schedule, options);
+        }
+        const attempt = this.#attempt(server, request, index, false);
+        const timeout = Math.min(schedule.timeout + (request.silence ?? 0), schedule.left);
+        try {
+            return (await within(timeout, [attempt.outcome], options)) ?? TIMEOUT;
+        } finally {
+            attempt.close();
+        }
+    }
+
+    #attempt(server: Server, request: Request, index: string, needsNewConnection: boolean): Attempt {
+        const { method, path, token, key, background } = request;
+        const { zone } = this.#settings;
+        const base = path.startsWith("/") ? "" : zone === undefined ? "/v1/" : `/v1/zones/${encodeURIComponent(zone)}/`;
+        const body = request.body && JSON.stringify(typeof request.body === "function" ? request.body() : request.body);
+        const isRelease = method === "DELETE" && token !== undefined; // whose late copy is harmless
+        const headers = {
+            ...(token && { "lock-token": token }),
+            ...(key && { "idempotency-key": key.value }),
+            ...(key && !isRelease && { "sent-after": index }),
+            ...(body && { "content-type": "application/json" }),
+            ...request.headers,
+        };
+        const sent = now();
+        const exchange = this.#exchange(server, {
+            method,
+            path: base + path,
+            headers,
+            body,
+            background,
+            needsNewConnection,
+        });
+        const outcome = exchange.answer.then((incoming): Outcome => {
+            if (!request.wait && !request.silence) this.#latency = now() - sent;
+            return outcomeOf(incoming, sent, request);
+        }, failureOf);
+        return { outcome, written: exchange.written, close: () => exchange.close() };
+    }
+
+    /** Sends the API key with a request, and keeps the index of its answer. */
+    #exchange(server: Server, outgoing: Outgoing): Exchange {
+        const apiKey = this.#settings.apiKey();
+        const headers = { ...(apiKey && { authorization: `Bearer ${apiKey}` }), ...outgoing.headers };
+        const exchange = server.send({ ...outgoing, headers });
+        const answer = exchange.answer.then((incoming) => {
+            this.#index = String(incoming.headers["lock-index"] ?? this.#index);
+            return incoming;
+        });
+        return { ...exchange, answer };
+    }
+
+    async #check(server: Server): Promise<Failure | undefined> {
+        if (now() - server.healthyAt < CHECK_MS) return undefined;
+        const check = this.#checks.get(server) ?? this.#askIfReady(server).finally(() => this.#checks.delete(server));
+        this.#checks.set(server, check);
+        return check;
+    }
+
+    async #askIfReady(server: Server): Promise<Failure | undefined> {
+        const exchange = this.#exchange(server, { method: "GET", path: "/readyz", headers: {}, background: true });
+        const status = exchange.answer.then(({ status }) => status, failureOf);
+        const result = (await within(this.#firstTimeout(), [status], { background: true })) ?? TIMEOUT;
+        exchange.close();
+        if (typeof result !== "number") return result;
+        return result < 500 ? undefined : { kind: "failed", message: `it is not ready (status ${result})` };
+    }
+
+    /** Logs the warnings of an answer, and returns it or throws its error. */
+    #finish(server: Server, outcome: Final): Answer<unknown> {
+        this.#preferred = server;
+        const body = outcome.kind === "success" ? outcome.answer.body : outcome.problem;
+        const { lock, warnings } = (body ?? {}) as { lock?: string; warnings?: string[] };
+        for (const warning of warnings ?? []) this.log.warnOnce(warning, lock);
+        if (outcome.kind === "refusal") throw refusal(outcome.problem);
+        return outcome.answer;
+    }
+
+    #unavailable(failures: Map<Server, Failure>): Unavailable {
+        const each = this.#servers.map((server) => `${server.origin}: ${failures.get(server)?.message ?? "not tried"}`);
+        const hasNone = this.#servers.every((server) => failures.get(server)?.kind === "not-listening");
         return new Unavailable(`${hasNone ? NO_SERVER : "no server served the request"}: ${each.join("; ")}`);
     }
-}
-
-/** Passes on the server's warnings about a request. Node.js prints them to standard error. */
-function emitWarnings(body: unknown): void {
-    const { lock, warnings = [] } = (body ?? {}) as { lock?: string; warnings?: string[] };
-    for (const warning of warnings) process.emitWarning(lock ? `${lock}: ${warning}` : warning, "TenureWarning");
-}
-
-/** Whether a late copy could do harm. A release cannot, since its fence has ended. */
-function needsDeadline({ method, key, token }: Request): boolean {
-    return key !== undefined && !(method === "DELETE" && token);
-}
-
-/** Removes and returns the first attempt that ends within `ms`. */
-async function firstOf(open: Attempt[], ms: number, { signal, background }: Request) {
-    signal?.throwIfAborted();
-    let stop = () => {};
-    const over = new Promise<undefined>((resolve) => (stop = () => resolve(undefined)));
-    const timer = setTimeout(stop, Math.max(ms, 0));
-    if (background) timer.unref();
-    signal?.addEventListener("abort", stop);
-    const ended = await Promise.race([...open.map((attempt) => attempt.outcome.then(() => attempt)), over]);
-    clearTimeout(timer);
-    signal?.removeEventListener("abort", stop);
-    signal?.throwIfAborted();
-    if (!ended) return undefined;
-    open.splice(open.indexOf(ended), 1);
-    return { server: ended.server, outcome: await ended.outcome };
-}
-
-function read({ status, headers, text }: Incoming, sent: number, takesTicket: boolean): Outcome {
-    const type = headers["content-type"] ?? "";
-    if (status === 202 && !takesTicket) return new Error("no majority has ended the wait");
-    try {
-        if (type.startsWith("application/problem+json")) return refusal(JSON.parse(text) as ProblemBody);
-        if (type.startsWith("application/json") && status < 300)
-            return { body: JSON.parse(text), sent, index: String(headers["lock-index"]) };
-    } catch {
-        // It is not from a server of Tenure, like an answer of another type.
-    }
-    const Failure = [401, 403, 413].includes(status) ? RefusedByProxy : Error;
-    return new Failure(`status ${status}, and not an answer of Tenure`);
-}
-
-/** A proxy would refuse the same credentials or the same size again. */
-class RefusedByProxy extends Error {}
-
-/** Whether another attempt at the same server would fail in the same way. */
-function isLasting(error: Error | undefined): boolean {
-    return error instanceof Untrusted || error instanceof RefusedByProxy;
-}
-
-/** Whether another attempt would get the same answer. A key keeps its `quota` for a minute. */
-function isFinal(error: Error): boolean {
-    const problem = error instanceof TenureError ? error.problem : undefined;
-    if (problem === undefined || problem.code === "late") return false;
-    return problem.code === "quota" || (problem.status !== 429 && problem.status < 500);
 }

@@ -1,23 +1,13 @@
 // Answers and clocks that real servers and machines give too rarely.
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { promisify } from "node:util";
 import { Client, LockLost } from "tenure";
-import { GRANT, mock, problem } from "./mock.js";
-
-/** Returns a function that suspends the machine: only its wall clock advances. */
-function suspender(t: TestContext): (ms: number) => void {
-    const wall = Date.now;
-    let slept = 0;
-    t.mock.method(Date, "now", () => wall() + slept);
-    return (ms) => (slept += ms);
-}
+import { GRANT, mock, problem, runProgram, suspender } from "./mock.js";
 
 test("a suspend counts, and the signal knows it before any timer", async (t) => {
     const suspend = suspender(t);
@@ -101,8 +91,7 @@ test("a wait that an operator ends is not acquired", async (t) => {
 test("the time of a wait uses up no patience", async (t) => {
     const suspend = suspender(t);
     const { urls } = await mock(t, ({ response }, count) => {
-        if (count > 2) return GRANT;
-        if (count === 1) return;
+        if (count > 1) return GRANT;
         suspend(600_000);
         response.destroy();
     });
@@ -122,16 +111,14 @@ test("a new API key in the file is used at once, and the last one while there is
     }
 });
 
-test("neither a lock without renewals nor the withdrawal of a claim keeps a program alive", async (t) => {
+test("locks without renewals and the withdrawal of a claim keep no program alive", async (t) => {
     const { urls } = await mock(t, ({ body }) => (body["mode"] ? GRANT : undefined));
     const program = `
-    const client = new (await import("${import.meta.resolve("tenure")}")).Client({ urls: "${urls}" });
+    const client = new tenure.Client({ urls: "${urls}" });
     await client.lock("a", { shared: true, ttl: "1h", renew: false });
+    await client.lock("s", { shared: true, ttl: "none" });
     await client.lock("b", { signal: AbortSignal.timeout(100) }).catch((error) => console.log(error.name));`;
-    const ran = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", program], {
-        timeout: 30_000,
-    });
-    assert.equal(ran.stdout, "TimeoutError\n");
+    assert.equal(await runProgram(program), "TimeoutError\n");
 });
 
 test("without a server the error says how to get one", async () => {

@@ -15,7 +15,12 @@ async function ports(t: TestContext) {
         });
         const http = Number(urls.split(":")[1]);
         const below = createServer();
-        const native = createServer((socket) => socket.on("error", () => {}).resume().end("not HTTP"));
+        const native = createServer((socket) =>
+            socket
+                .on("error", () => {})
+                .resume()
+                .end("not HTTP"),
+        );
         t.after(() => native.close());
         try {
             await once(below.listen(http - 1, "127.0.0.1"), "listening");
@@ -78,18 +83,20 @@ test("a wait and the patience may be endless, but not a ttl", async (t) => {
     }
 });
 
-test("the warnings of every answer become process warnings", async (t) => {
-    const warnings = ["a mistake"];
-    const { urls } = await mock(t, ({ method }) => [200, { ...(method === "POST" && GRANT[1]), warnings }]);
+test("the warnings of every answer become process warnings, each once", async (t) => {
+    const { urls } = await mock(t, ({ method }) =>
+        method === "POST" ? [200, { ...GRANT[1], warnings: ["a mistake"] }] : [200, { warnings: ["another"] }],
+    );
     const emitWarning = t.mock.method(process, "emitWarning", () => {});
     const client = new Client({ urls });
     await client.limits("rpo=web", { renew: false });
+    await new Client({ urls }).limits("rpo=web", { renew: false });
     await client.setLimit("per-repo/web", "rpo=web", 1);
     assert.deepEqual(
         emitWarning.mock.calls.map((call) => call.arguments),
         [
             ["a: a mistake", "TenureWarning"],
-            ["a mistake", "TenureWarning"],
+            ["another", "TenureWarning"],
         ],
     );
 });

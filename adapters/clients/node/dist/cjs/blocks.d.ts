@@ -1,0 +1,25 @@
+import type { Lock } from "./lock.js";
+/** What a claim for named locks asks for. */
+export interface Wanted {
+    /** The servers, the zone and the holder. Clients that agree in them count as one. */
+    scope: string;
+    names: string[];
+    shared: boolean;
+    semaphore: {
+        permits: number;
+        capacity: number;
+    } | undefined;
+    /** The pairs for limits, as JSON. */
+    limits: string | undefined;
+}
+export interface Block {
+    /** It is removed when the block ends, because work that the block started keeps the context. */
+    lock: Lock | undefined;
+    wanted: Wanted | undefined;
+}
+/** The lock of the innermost `withLock`, `wrap` or other block in which the caller runs. */
+export declare function currentLock(): Lock | undefined;
+export declare function runBlock<T>(block: Block, work: () => T | PromiseLike<T>): Promise<T>;
+/** A lock of the caller's blocks that gives all that is wanted. Permits are never re-entered. */
+export declare function coveringLock(wanted: Wanted): Lock | undefined;
+export declare function refuseDeadlock(wanted: Wanted): Promise<void>;

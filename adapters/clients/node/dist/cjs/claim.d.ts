@@ -1,0 +1,17 @@
+import { Lease, type LeaseTerms } from "./lease.js";
+import type { AcquireLocksRequest, TakeItemRequest } from "./openapi.js";
+import { type Transport } from "./transport.js";
+export interface Claim extends LeaseTerms {
+    path: string;
+    fields: AcquireLocksRequest | TakeItemRequest;
+    wait: number;
+    signal: AbortSignal | undefined;
+}
+/** Claims until the client has a lease. After a failure no ticket and no grant stays behind. */
+export declare function acquire(transport: Transport, claim: Claim): Promise<Lease>;
+/** Takes over a grant by its token. A renewal proves that a lease holds, and `:verify` that a static lock does. */
+export declare function adopt(transport: Transport, request: {
+    path: string;
+    token: string;
+    signal: AbortSignal | undefined;
+}, renews: boolean): Promise<Lease>;

@@ -1,0 +1,235 @@
+"use strict";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Client = void 0;
+const abort_js_1 = require("./abort.js");
+const blocks_js_1 = require("./blocks.js");
+const claim_js_1 = require("./claim.js");
+const errors_js_1 = require("./errors.js");
+const lock_js_1 = require("./lock.js");
+const names_js_1 = require("./names.js");
+const settings_js_1 = require("./settings.js");
+const state_js_1 = require("./state.js");
+const time_js_1 = require("./time.js");
+const transport_js_1 = require("./transport.js");
+/** A client of one cluster. It connects when it is used. All clients of a process share their connections. */
+class Client {
+    /** The addresses of the servers. */
+    urls;
+    #transport;
+    #holder;
+    #scope;
+    /** The claims that are under way. */
+    #claims = new Set();
+    constructor(options = {}, env = process.env) {
+        const settings = (0, settings_js_1.settingsOf)(options, env);
+        this.urls = settings.urls.map((url) => url.href);
+        this.#transport = new transport_js_1.Transport(settings);
+        this.#holder = settings.holder;
+        this.#scope = JSON.stringify([this.urls.toSorted(), settings.zone ?? "default", settings.holder]);
+    }
+    /** Takes a lock, or several at once. Release it by `await using` or `release()`. */
+    async lock(names, options = {}) {
+        const { shared, capacity, permits = capacity === undefined ? undefined : 1, reentrant, ...rest } = options;
+        const wanted = this.#wanted(names, { ...options, permits });
+        options.signal?.throwIfAborted();
+        const covering = reentrant ? (0, blocks_js_1.coveringLock)(wanted) : undefined;
+        if (covering)
+            return covering.enter();
+        if (options.wait === undefined)
+            await (0, blocks_js_1.refuseDeadlock)(wanted);
+        // Without a capacity, `permits` is for the limits.
+        const each = {
+            ...(shared && { mode: "shared" }),
+            ...(capacity !== undefined && { permits, capacity }),
+        };
+        const fields = {
+            ...rest,
+            limits: (0, names_js_1.pairsJson)(rest.limits),
+            permits: capacity === undefined ? permits : undefined,
+        };
+        const claim = isList(names)
+            ? this.#claim("locks", { ...fields, all: wanted.names.map((lock) => ({ lock, ...each })) })
+            : this.#claim((0, names_js_1.lockPath)(names), { ...fields, ...each });
+        return new lock_js_1.Lock(await claim, wanted);
+    }
+    /** Like `lock`, but returns `null` if the lock is not available. By default it does not wait. */
+    async tryLock(names, options = {}) {
+        try {
+            return await this.lock(names, { ...options, wait: options.wait ?? 0 });
+        }
+        catch (error) {
+            if (error instanceof errors_js_1.NotAcquired)
+                return null;
+            throw error;
+        }
+    }
+    /** Calls `work` under a lock. Rejects with a `LockLost` if the lock was lost meanwhile. */
+    async withLock(names, ...block) {
+        const [options, work] = split(block);
+        return (await this.lock(names, options)).run(work);
+    }
+    /**
+     * Returns a function that calls `work` under a lock. `names` may be a function of the same arguments.
+     * `currentLock()` gives `work` its lock.
+     */
+    wrap(names, ...block) {
+        const [options, work] = split(block);
+        const take = (args) => this.lock(typeof names === "function" ? names(...args) : names, options);
+        const wrapper = async function (...args) {
+            return (await take(args)).run(() => work.apply(this, args));
+        };
+        return Object.defineProperties(wrapper, { name: { value: work.name }, length: { value: work.length } });
+    }
+    /** Takes over a lock by the `name` and `token` of its grant. Rejects with a `LockLost` if that has ended. */
+    async adopt(name, token, { renew = true, signal } = {}) {
+        return new lock_js_1.Lock(await (0, claim_js_1.adopt)(this.#transport, { path: (0, names_js_1.lockPath)(name), token, signal }, renew));
+    }
+    /** The holder of a lock (the first, if it has several), or `null`. */
+    async locked(name, options = {}) {
+        return (await this.inspect(name, options)).holders[0] ?? null;
+    }
+    /** All holders of a lock, and the length of its queue. */
+    async inspect(name, { signal } = {}) {
+        return (0, state_js_1.stateOf)((await (0, state_js_1.read)(this.#transport, name, signal)).body);
+    }
+    /** Yields the state of a lock, and then each change. It may skip brief ones. */
+    watch(name, { signal } = {}) {
+        return (0, state_js_1.follow)(this.#transport, name, state_js_1.stateOf, signal);
+    }
+    /** Takes permits of all limits that apply to the pairs, such as `{ repo: "web", user: "ann" }`. */
+    async limits(pairs, options = {}) {
+        return new lock_js_1.Lock(await this.#claim("locks", { ...options, limits: (0, names_js_1.pairsJson)(pairs) }));
+    }
+    /** Calls `work` with permits of all limits that apply to the pairs. */
+    async withLimits(pairs, ...block) {
+        const [options, work] = split(block);
+        return (await this.limits(pairs, options)).run(work);
+    }
+    /** Adds a limit or an override (`LIMIT/OVERRIDE`), or changes its maximum. `Infinity` only counts. */
+    async setLimit(name, group, max, { signal } = {}) {
+        const body = { group: (0, names_js_1.pairsJson)(group), max: count(max) };
+        await this.#transport.send({ method: "PUT", path: limitPath(name), body, key: (0, transport_js_1.newKey)(), signal });
+    }
+    async removeLimit(name, { signal } = {}) {
+        await this.#transport.send({ method: "DELETE", path: limitPath(name), key: (0, transport_js_1.newKey)(), signal });
+    }
+    /** Adds an item to a work queue. Returns its id. */
+    async push(queue, data, options = {}) {
+        const { signal, channel, delay, attempts, ...rest } = options;
+        const body = {
+            ...rest,
+            ...(ArrayBuffer.isView(data) ? { data_hex: Buffer.from(data).toString("hex") } : { data }),
+            channel: (0, names_js_1.pairsJson)(channel),
+            delay: delay === undefined ? undefined : (0, time_js_1.span)((0, time_js_1.millis)("delay", delay)),
+            attempts: attempts === undefined ? undefined : count(attempts),
+        };
+        const path = `queues/${encodeURIComponent(queue)}/items`;
+        const request = { method: "POST", path, body, key: (0, transport_js_1.newKey)(), signal };
+        return (await this.#transport.send(request)).body.item;
+    }
+    /** Takes the next item of a work queue. End it by `done()` or `fail()`. */
+    async take(queue, options = {}) {
+        const fields = { ...options, selector: (0, names_js_1.pairsJson)(options.selector) };
+        const lease = await this.#claim(`queues/${encodeURIComponent(queue)}:take`, fields);
+        return new lock_js_1.Item(lease, lease.grant.item);
+    }
+    /** Calls `work` with the next item. The item is done if `work` returns, and has failed if it throws. */
+    async withItem(queue, ...block) {
+        const [options, work] = split(block);
+        return (await this.take(queue, options)).run(work);
+    }
+    /** Waits until this client leads, and publishes the value. */
+    async campaign(name, value, options = {}) {
+        const wanted = this.#wanted(name, {});
+        if (options.wait === undefined)
+            await (0, blocks_js_1.refuseDeadlock)(wanted);
+        const leadership = new lock_js_1.Leadership(await this.#claim((0, names_js_1.lockPath)(name), options), wanted);
+        try {
+            await leadership.proclaim(value, options);
+            leadership.check();
+            return leadership;
+        }
+        catch (error) {
+            await (0, abort_js_1.waitForCleanup)(leadership.resign());
+            throw error;
+        }
+    }
+    /** The present leader of an election, if there is one. */
+    async leader(name, { signal } = {}) {
+        return (0, state_js_1.leaderOf)((await (0, state_js_1.read)(this.#transport, name, signal)).body);
+    }
+    /** Yields the present leader, and then each change of it or of its value. It may skip brief ones. */
+    observe(name, { signal } = {}) {
+        return (0, state_js_1.follow)(this.#transport, name, state_js_1.leaderOf, signal);
+    }
+    /**
+     * Sends any request of the HTTP API, with the client's retries, and returns its JSON, or else a `Buffer`.
+     * A path without a leading `/` is within the client's zone, such as `locks?prefix=deploy/`.
+     */
+    async request(method, path, options = {}) {
+        const { body, token, headers, signal, wait = 0 } = options;
+        const isAsync = /[?&]async=true\b/i.test(path) || body?.async === true;
+        const silence = (0, time_js_1.millis)("wait", wait);
+        // A change that waits is a claim, whose key does not expire.
+        const key = method === "GET" ? undefined : (0, transport_js_1.newKey)(silence > 0 ? Infinity : undefined);
+        const request = { method, path, body, token, headers, signal, key, silence };
+        const accepted = { acceptsTicket: isAsync, acceptsBytes: method === "GET" };
+        return (await this.#transport.send({ ...request, ...accepted })).body;
+    }
+    /**
+     * Cancels waits and watches, and closes idle connections. Locks that are still being renewed are lost.
+     * It does not release them, because their work may still run: `release()` and the end of a block do.
+     */
+    async close() {
+        this.#transport.close();
+        await Promise.allSettled(this.#claims); // each leaves its queue, or gives up after a second
+        this.#transport.closeIdleConnections();
+    }
+    async [Symbol.asyncDispose]() {
+        await this.close();
+    }
+    #wanted(names, { shared = false, permits, capacity, limits }) {
+        if (isList(names) && names.length === 0)
+            throw new TypeError("the list of locks is empty");
+        return {
+            scope: this.#scope,
+            names: [...new Set((isList(names) ? names : [names]).map(names_js_1.nameText))],
+            shared,
+            semaphore: permits !== undefined && capacity !== undefined ? { permits, capacity } : undefined,
+            limits: limits === undefined ? undefined : JSON.stringify((0, names_js_1.pairsJson)(limits)),
+        };
+    }
+    /** The servers get all other options as they are, and so refuse a misspelt one. */
+    async #claim(path, options) {
+        const { ttl: givenTtl = "30s", wait = Infinity, renew = true, lockDelay, signal, ...rest } = options;
+        const ttl = (0, time_js_1.ttlMillis)(givenTtl);
+        const delay = lockDelay === undefined ? 0 : (0, time_js_1.millis)("lockDelay", lockDelay);
+        const claim = (0, claim_js_1.acquire)(this.#transport, {
+            path,
+            fields: { holder: this.#holder, ...rest, ...(delay > 0 && { lock_delay: (0, time_js_1.span)(delay) }) },
+            ttl,
+            wait: (0, time_js_1.timeoutMillis)("wait", wait),
+            renews: renew && ttl < Infinity,
+            mayHaveDelay: delay > 0,
+            signal,
+        });
+        this.#claims.add(claim);
+        return claim.finally(() => this.#claims.delete(claim));
+    }
+}
+exports.Client = Client;
+function isList(names) {
+    return Array.isArray(names);
+}
+function split(block) {
+    const [options, work] = block.length === 1 ? [undefined, block[0]] : block;
+    if (typeof work !== "function")
+        throw new TypeError("the last argument must be the function to call");
+    return [options, work];
+}
+function limitPath(name) {
+    return `limits/${encodeURIComponent(name).replace("%2F", "/overrides/")}`;
+}
+function count(most) {
+    return most === Infinity ? "none" : String(most);
+}

@@ -1,0 +1,61 @@
+"use strict";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Unavailable = exports.LockLost = exports.NotAcquired = exports.TenureError = void 0;
+exports.refusal = refusal;
+exports.hasCode = hasCode;
+/** A request failed. `problem` is the server's whole answer, if there is one. */
+class TenureError extends Error {
+    name = "TenureError";
+    code;
+    problem;
+    constructor(code, message, options) {
+        super(message, options);
+        this.code = code;
+        this.problem = options?.problem;
+    }
+}
+exports.TenureError = TenureError;
+/** The lock is held, a limit has no room, or no item is ready: at once, or until the wait ended. */
+class NotAcquired extends TenureError {
+    name = "NotAcquired";
+    /** The names of the holders that were in the way. */
+    get holders() {
+        return holdersOf(this.problem);
+    }
+}
+exports.NotAcquired = NotAcquired;
+/** The holder must not rely on its lock any more. */
+class LockLost extends TenureError {
+    name = "LockLost";
+    constructor(message, options) {
+        super("lost", message, options);
+    }
+}
+exports.LockLost = LockLost;
+/** No server answered in time. The request may have been executed. */
+class Unavailable extends TenureError {
+    name = "Unavailable";
+    constructor(message) {
+        super("unavailable", message);
+    }
+}
+exports.Unavailable = Unavailable;
+/** The most holders in a message. */
+const NAMED_HOLDERS = 3;
+function holdersOf(problem) {
+    return [...new Set(problem?.holders?.map(({ holder }) => holder))];
+}
+/** The error for a server's refusal. */
+function refusal(problem) {
+    const isBusy = ["held", "limited", "wait-timeout", "no-item", "cancelled"].includes(problem.code);
+    const field = problem.field ? `${problem.field}: ` : "";
+    const holders = holdersOf(problem);
+    const more = holders.length > NAMED_HOLDERS ? " and others" : "";
+    const heldBy = holders.length > 0 ? `; held by ${holders.slice(0, NAMED_HOLDERS).join(", ")}${more}` : "";
+    const message = `${field}${problem.detail} (${problem.code})${heldBy}`;
+    return new (isBusy ? NotAcquired : TenureError)(problem.code, message, { problem });
+}
+/** Whether `error` has one of these codes. */
+function hasCode(error, ...codes) {
+    return error instanceof TenureError && codes.includes(error.code);
+}

@@ -1,0 +1,14 @@
+/// <reference lib="esnext.disposable" preserve="true" />
+export { currentLock } from "./blocks.js";
+export { Client } from "./client.js";
+export type { Group, Names } from "./client.js";
+export { LockLost, NotAcquired, TenureError, Unavailable } from "./errors.js";
+export type { Code } from "./errors.js";
+export type { Item, Leadership, Lock } from "./lock.js";
+export type { Logger } from "./log.js";
+export { quote } from "./names.js";
+export type { Name, Pairs } from "./names.js";
+export type * from "./options.js";
+export type { ClientOptions } from "./settings.js";
+export type { Holder, Leader, LockState } from "./state.js";
+export type { Duration } from "./time.js";

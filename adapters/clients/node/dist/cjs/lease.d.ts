@@ -1,0 +1,42 @@
+import type { Log } from "./log.js";
+import type { GrantBody, RenewedBody } from "./openapi.js";
+import type { Answer } from "./outcome.js";
+import type { Request, Transport } from "./transport.js";
+export type Grant = Pick<GrantBody, "lock" | "token" | "fence" | "all" | "item" | "remaining_ms">;
+export interface LeaseTerms {
+    /** `Infinity` for a static lock. */
+    ttl: number;
+    renews: boolean;
+    /** Whether the grant may have a lock delay. */
+    mayHaveDelay: boolean;
+}
+/** Renews one grant, and decides how long its holder may rely on it. */
+export declare class Lease {
+    #private;
+    readonly grant: Grant;
+    readonly terms: LeaseTerms;
+    /** `sent` is when the client first sent the claim. */
+    constructor(transport: Transport, grant: Grant, terms: LeaseTerms, sent: number);
+    get log(): Log;
+    get patience(): number;
+    /** Aborts at the loss. */
+    get signal(): AbortSignal;
+    get isRevoked(): boolean;
+    /** The time until another client may get the lock. */
+    get left(): number;
+    get untilLoss(): number;
+    get untilRenewal(): number;
+    /** Whether the holder may rely on the lease. It reads the clock, since a timer may be overdue. */
+    holds(): boolean;
+    /** Begins to renew the lease, and to watch for its end. */
+    start(): void;
+    /** Ends the renewals. */
+    stop(): void;
+    lose(why: string, cause?: unknown): void;
+    /** Sends a request with the grant's token. `verb` follows the lock's path. */
+    send<Body>(verb: string, request: Omit<Request, "path" | "token">): Promise<Answer<Body>>;
+    /** Takes a refusal that says that the grant has ended for a loss. Returns the error to throw. */
+    explain(error: unknown): unknown;
+    renew(options: Pick<Request, "signal" | "patience" | "background">): Promise<void>;
+    onRenewed({ body, sent }: Answer<RenewedBody>): void;
+}

@@ -1,0 +1,137 @@
+"use strict";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Lease = void 0;
+// "Renew a lease" of docs/RETRIES.md.
+const abort_js_1 = require("./abort.js");
+const errors_js_1 = require("./errors.js");
+const names_js_1 = require("./names.js");
+const time_js_1 = require("./time.js");
+/** The cluster's clock may run fast by 0.05 %, and the client's slow by as much. */
+const TRUSTED = 0.999;
+/** The work gets a quarter of the ttl to stop, and at most this. */
+const STOP_MS = 4000;
+/** Renews one grant, and decides how long its holder may rely on it. */
+class Lease {
+    grant;
+    terms;
+    #transport;
+    #lost = new AbortController();
+    #stopped = new AbortController();
+    /** When the client sent the request from which the lease counts. */
+    #sent;
+    #length;
+    #isRevoked = false;
+    #isRenewing = false;
+    #timer;
+    #registrations = [];
+    /** `sent` is when the client first sent the claim. */
+    constructor(transport, grant, terms, sent) {
+        this.#transport = transport;
+        this.grant = grant;
+        this.terms = terms;
+        this.#sent = sent;
+        this.#length = Math.min(terms.ttl, grant.remaining_ms ?? Infinity);
+    }
+    get log() {
+        return this.#transport.log;
+    }
+    get patience() {
+        return this.#transport.patience;
+    }
+    /** Aborts at the loss. */
+    get signal() {
+        return this.#lost.signal;
+    }
+    get isRevoked() {
+        return this.#isRevoked;
+    }
+    /** The time until another client may get the lock. */
+    get left() {
+        return this.#sent + this.#length * TRUSTED - (0, time_js_1.now)();
+    }
+    get untilLoss() {
+        return this.left - Math.min(this.terms.ttl / 4, STOP_MS);
+    }
+    get untilRenewal() {
+        return this.#sent + this.terms.ttl / 3 - (0, time_js_1.now)();
+    }
+    /** Whether the holder may rely on the lease. It reads the clock, since a timer may be overdue. */
+    holds() {
+        if (!this.#stopped.signal.aborted && this.untilLoss <= 0) {
+            this.lose(this.#isRevoked ? "an operator revoked it" : "it was not renewed in time");
+        }
+        return !this.#stopped.signal.aborted;
+    }
+    /** Begins to renew the lease, and to watch for its end. */
+    start() {
+        const { closed } = this.#transport;
+        closed.throwIfAborted();
+        if (this.#length === Infinity)
+            return;
+        this.#registrations = [(0, time_js_1.onResume)(() => this.#tick())];
+        if (this.terms.renews)
+            this.#registrations.push((0, abort_js_1.onAbort)(closed, () => this.lose("its client was closed")));
+        this.#tick();
+    }
+    /** Ends the renewals. */
+    stop() {
+        clearTimeout(this.#timer);
+        for (const unregister of this.#registrations.splice(0))
+            unregister();
+        this.#stopped.abort("stopped"); // the default reason would cost a stack trace
+    }
+    lose(why, cause) {
+        if (this.signal.aborted)
+            return;
+        this.stop();
+        const loss = new errors_js_1.LockLost(`the lock ${this.grant.lock} is lost: ${why}`, cause ? { cause } : {});
+        const isExpected = !this.terms.renews && this.untilLoss <= 0;
+        this.log.write(isExpected ? "debug" : "warn", loss.message);
+        this.#lost.abort(loss);
+    }
+    /** Sends a request with the grant's token. `verb` follows the lock's path. */
+    send(verb, request) {
+        return this.#transport.send({ ...request, path: (0, names_js_1.lockPath)(this.grant.lock) + verb, token: this.grant.token });
+    }
+    /** Takes a refusal that says that the grant has ended for a loss. Returns the error to throw. */
+    explain(error) {
+        if (!(0, errors_js_1.hasCode)(error, "not-held"))
+            return error;
+        this.lose("the servers answered that it is not held", error);
+        return this.signal.reason;
+    }
+    async renew(options) {
+        this.onRenewed(await this.send("", { method: "PATCH", timeout: this.terms.ttl / 6, ...options }));
+    }
+    onRenewed({ body, sent }) {
+        this.#sent = sent;
+        this.#length = Math.min(body.ttl_ms, body.revoked_ms ?? Infinity);
+        this.#isRevoked ||= typeof body.revoked_ms === "number";
+    }
+    /** Does what is due, and sets the timer for the next renewal or the loss. */
+    #tick() {
+        clearTimeout(this.#timer);
+        if (!this.holds())
+            return;
+        const { renews } = this.terms;
+        if (renews && !this.#isRenewing && this.untilRenewal <= 0)
+            void this.#renewInBackground();
+        const untilRenewal = renews && !this.#isRenewing ? this.untilRenewal : Infinity;
+        this.#timer = setTimeout(() => this.#tick(), (0, time_js_1.timerMillis)(Math.min(untilRenewal, this.untilLoss)));
+        if (!renews)
+            this.#timer.unref();
+    }
+    async #renewInBackground() {
+        this.#isRenewing = true;
+        try {
+            await this.renew({ signal: this.#stopped.signal, patience: Infinity, background: true });
+        }
+        catch (error) {
+            if (this.holds())
+                this.lose(`its renewal failed: ${error.message}`, error);
+        }
+        this.#isRenewing = false;
+        this.#tick();
+    }
+}
+exports.Lease = Lease;

@@ -1,0 +1,53 @@
+/** A lock that this program holds. While the client renews it, it keeps the process alive. */
+export declare class Lock implements AsyncDisposable {
+    #private;
+    /** The name as the servers write it. Of several locks, it is the one that sorts first. */
+    get name(): string;
+    /** The number to send to your storage with each write. It is greater than all earlier ones. */
+    get fence(): number;
+    /** The secret that renews and releases the lock. Another process can `adopt` the lock with it. */
+    get token(): string;
+    /** Aborts with a `LockLost` when the work must stop. A release does not abort it. */
+    get signal(): AbortSignal;
+    /** Whether the program may rely on the lock. It reads the clock, so it is right in a blocked event loop. */
+    get held(): boolean;
+    /** Whether an operator wants the lock back. The signal aborts before the operator's time is over. */
+    get revoked(): boolean;
+    /** Throws a `LockLost` unless the lock is held. */
+    check(): void;
+    /** Stops the renewals, and releases the lock. After an `Unavailable` it can be called again. */
+    release(): Promise<void>;
+    /** Calls `work`, and then gives the lock back. Rejects with a `LockLost` if it was lost meanwhile. */
+    run<T>(work: (lock: this) => T | PromiseLike<T>): Promise<T>;
+    /** Rejects with a `LockLost` if the lock was lost. If the block threw too, both are in a `SuppressedError`. */
+    [Symbol.asyncDispose](): Promise<void>;
+}
+/** An item of a work queue, with the lock of its channel. `release()` puts it back, and counts no attempt. */
+export declare class Item extends Lock {
+    #private;
+    get id(): string;
+    /** The pairs of its channel, if that has any. */
+    get channel(): string | undefined;
+    /** The data as text. */
+    get data(): string;
+    get bytes(): Buffer;
+    /** The number of this attempt. The first is 1. */
+    get attempt(): number;
+    /**
+     * Removes the item from its queue. Rejects with a `LockLost` if a worker may get it again.
+     * After an `Unavailable` it can be called again.
+     */
+    done(): Promise<void>;
+    /** Reports a failed attempt. So does the end of `await using` without `done()`. */
+    fail(): Promise<void>;
+}
+/** The lock of an election's leader. */
+export declare class Leadership extends Lock {
+    #private;
+    /** Publishes a value of at most 4 KiB, such as the leader's address. */
+    proclaim(value: string, { signal }?: {
+        signal?: AbortSignal;
+    }): Promise<void>;
+    /** Gives up the lead. */
+    resign(): Promise<void>;
+}

@@ -1,0 +1,190 @@
+"use strict";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Leadership = exports.Item = exports.Lock = void 0;
+const blocks_js_1 = require("./blocks.js");
+const ending_js_1 = require("./ending.js");
+const errors_js_1 = require("./errors.js");
+const transport_js_1 = require("./transport.js");
+/**
+ * Warns about a lock that the program cannot release any more. The renewals go on, because the work may:
+ * a `main` that starts a service returns, and optimized code drops a variable that is still in scope.
+ */
+const forgotten = new FinalizationRegistry((lease) => {
+    if (!lease.holds())
+        return;
+    const advice = "keep a reference and release it, or use withLock";
+    lease.log.write("warn", `the lock ${lease.grant.lock} has no reference, and is renewed until the exit: ${advice}`);
+});
+/** A lock that this program holds. While the client renews it, it keeps the process alive. */
+class Lock {
+    #lease;
+    #wanted;
+    #ending;
+    /** It has been released, while other entries of the same grant go on. */
+    #hasLeft = false;
+    /** @internal */
+    constructor(lease, wanted, ending = new ending_js_1.Ending(lease)) {
+        this.#lease = lease;
+        this.#wanted = wanted;
+        this.#ending = ending;
+        ending.entries += 1;
+        if (lease.terms.renews)
+            forgotten.register(this, lease, this);
+    }
+    /** The name as the servers write it. Of several locks, it is the one that sorts first. */
+    get name() {
+        return this.#lease.grant.lock;
+    }
+    /** The number to send to your storage with each write. It is greater than all earlier ones. */
+    get fence() {
+        return this.#lease.grant.fence;
+    }
+    /** The secret that renews and releases the lock. Another process can `adopt` the lock with it. */
+    get token() {
+        return this.#lease.grant.token;
+    }
+    /** Aborts with a `LockLost` when the work must stop. A release does not abort it. */
+    get signal() {
+        this.#lease.holds();
+        return this.#lease.signal;
+    }
+    /** Whether the program may rely on the lock. It reads the clock, so it is right in a blocked event loop. */
+    get held() {
+        return !this.#hasLeft && this.#lease.holds();
+    }
+    /** Whether an operator wants the lock back. The signal aborts before the operator's time is over. */
+    get revoked() {
+        return this.#lease.isRevoked;
+    }
+    /** Throws a `LockLost` unless the lock is held. */
+    check() {
+        this.signal.throwIfAborted();
+        if (!this.held)
+            throw new errors_js_1.LockLost(`the lock ${this.name} was released`);
+    }
+    /** Stops the renewals, and releases the lock. After an `Unavailable` it can be called again. */
+    async release() {
+        await this.end("release");
+    }
+    /** Calls `work`, and then gives the lock back. Rejects with a `LockLost` if it was lost meanwhile. */
+    async run(work) {
+        forgotten.unregister(this); // a block that never ends holds its lock on purpose
+        let result;
+        try {
+            this.check();
+            result = await (0, blocks_js_1.runBlock)({ lock: this, wanted: this.#wanted }, () => work(this));
+        }
+        catch (cause) {
+            const loss = this.signal.reason;
+            await this.#leave(false).catch((error) => this.#warnOfFailedEnd(error));
+            throw loss instanceof errors_js_1.LockLost && loss !== cause ? new errors_js_1.LockLost(loss.message, { cause }) : cause;
+        }
+        await this.#leave(true);
+        this.signal.throwIfAborted();
+        return result;
+    }
+    /** Rejects with a `LockLost` if the lock was lost. If the block threw too, both are in a `SuppressedError`. */
+    async [Symbol.asyncDispose]() {
+        await this.#leave(false);
+        this.signal.throwIfAborted();
+    }
+    /** @internal Another entry of the same grant, which is released with its last entry. */
+    enter() {
+        return new Lock(this.#lease, this.#wanted, this.#ending);
+    }
+    /** @internal */
+    async end(verb) {
+        forgotten.unregister(this);
+        if (this.#hasLeft)
+            return;
+        if (this.#ending.entries === 1)
+            return this.#ending.end(verb);
+        this.#ending.entries -= 1;
+        this.#hasLeft = true;
+    }
+    /** Ends a block, which is known to have succeeded or not. A call that the block has made itself counts. */
+    async #leave(hasSucceeded) {
+        const verb = this.#ending.verb ?? (this.#lease.grant.item ? (hasSucceeded ? "done" : "fail") : "release");
+        try {
+            await this.end(verb);
+        }
+        catch (error) {
+            // The work was done under the lock, and the lock ends with its ttl.
+            const isHarmless = verb === "release" && (0, errors_js_1.hasCode)(error, "unavailable") && this.#lease.left < Infinity;
+            if (!isHarmless)
+                throw error;
+            this.#warnOfFailedEnd(error);
+        }
+    }
+    #warnOfFailedEnd(error) {
+        if ((0, errors_js_1.hasCode)(error, "lost"))
+            return;
+        this.#lease.log.write("warn", `the lock ${this.name} may not be released: ${error.message}`);
+    }
+}
+exports.Lock = Lock;
+/** An item of a work queue, with the lock of its channel. `release()` puts it back, and counts no attempt. */
+class Item extends Lock {
+    #item;
+    /** @internal */
+    constructor(lease, item) {
+        super(lease);
+        this.#item = item;
+    }
+    get id() {
+        return this.#item.item;
+    }
+    /** The pairs of its channel, if that has any. */
+    get channel() {
+        return this.#item.channel ?? undefined;
+    }
+    /** The data as text. */
+    get data() {
+        return this.#item.data ?? this.bytes.toString();
+    }
+    get bytes() {
+        const { data, data_hex } = this.#item;
+        return data_hex ? Buffer.from(data_hex, "hex") : Buffer.from(data ?? "");
+    }
+    /** The number of this attempt. The first is 1. */
+    get attempt() {
+        return this.#item.attempts;
+    }
+    /**
+     * Removes the item from its queue. Rejects with a `LockLost` if a worker may get it again.
+     * After an `Unavailable` it can be called again.
+     */
+    async done() {
+        await this.end("done");
+    }
+    /** Reports a failed attempt. So does the end of `await using` without `done()`. */
+    async fail() {
+        await this.end("fail");
+    }
+}
+exports.Item = Item;
+/** The lock of an election's leader. */
+class Leadership extends Lock {
+    #lease;
+    /** @internal */
+    constructor(lease, wanted) {
+        super(lease, wanted);
+        this.#lease = lease;
+    }
+    /** Publishes a value of at most 4 KiB, such as the leader's address. */
+    async proclaim(value, { signal } = {}) {
+        this.check();
+        const body = { value };
+        try {
+            await this.#lease.send(":write", { method: "POST", body, key: (0, transport_js_1.newKey)(), signal });
+        }
+        catch (error) {
+            throw this.#lease.explain(error);
+        }
+    }
+    /** Gives up the lead. */
+    async resign() {
+        await this.release();
+    }
+}
+exports.Leadership = Leadership;

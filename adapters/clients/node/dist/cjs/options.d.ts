@@ -1,0 +1,52 @@
+import type { Pairs } from "./names.js";
+import type * as api from "./openapi.js";
+import type { Duration } from "./time.js";
+export interface Cancellable {
+    /** Cancels the call, which then rejects with the signal's reason. */
+    signal?: AbortSignal;
+}
+export interface ClaimOptions extends Cancellable {
+    /** How long the lock outlasts its last renewal. With `"none"` it lasts until its release. Default: 30 s. */
+    ttl?: Duration;
+    /** How long to wait; 0 tries once. Default: `"forever"`. */
+    wait?: Duration;
+    /** With `false` the lock ends after its ttl. */
+    renew?: boolean;
+}
+export interface CampaignOptions extends ClaimOptions {
+    /** How long the next holder must wait if the lock is lost; at most a minute. */
+    lockDelay?: Duration;
+}
+export interface LockOptions extends CampaignOptions, Pick<api.AcquireLocksRequest, "permits" | "capacity"> {
+    /** Shares the lock with other readers. */
+    shared?: boolean;
+    /** Also takes permits of all limits that apply to these pairs. */
+    limits?: Pairs;
+    /** Inside a block that holds the lock, enters it again. */
+    reentrant?: boolean;
+}
+export interface LimitsOptions extends ClaimOptions, Pick<api.AcquireLocksRequest, "permits"> {
+}
+export interface AdoptOptions extends Cancellable, Pick<ClaimOptions, "renew"> {
+}
+export interface TakeOptions extends ClaimOptions, Pick<api.TakeItemRequest, "order"> {
+    /** Only items of channels that match this selector, or that have these pairs. */
+    selector?: Pairs;
+}
+export interface PushOptions extends Cancellable, Pick<api.PushItemRequest, "replace" | "priority" | "retry"> {
+    /** The pairs of the item's channel. */
+    channel?: Pairs;
+    /** How long workers do not get the item. */
+    delay?: Duration;
+    /** How often workers try the item, or `Infinity`. Default: 10. */
+    attempts?: number;
+}
+export interface RequestOptions extends Cancellable {
+    /** The parameters, which are sent as JSON. */
+    body?: object;
+    /** The `Lock-Token`. */
+    token?: string;
+    headers?: Record<string, string>;
+    /** How long the server may wait before it answers, if the request has a parameter `wait`. */
+    wait?: Duration;
+}

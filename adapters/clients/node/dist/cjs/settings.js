@@ -1,0 +1,100 @@
+"use strict";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Address = void 0;
+exports.settingsOf = settingsOf;
+const node_fs_1 = require("node:fs");
+const node_os_1 = require("node:os");
+const log_js_1 = require("./log.js");
+const time_js_1 = require("./time.js");
+/** The likely place of a server's HTTP port, which is one below its native port. */
+class Address extends URL {
+    /** The other port that it may be, if the user has named a port. */
+    fallback;
+    /** Whether `port` is one below the port that the user has named. */
+    isLowered = false;
+}
+exports.Address = Address;
+const DEVELOPMENT = "127.0.0.1:7600,127.0.0.1:7610,127.0.0.1:7620";
+const HTTP_PORT = 7600;
+const PEM = "-----BEGIN CERTIFICATE-----";
+function settingsOf(options, env) {
+    const { urls, apiKey, ca, zone, holder, patience, logger, traceparent, ...unknown } = options;
+    const [misspelt] = Object.keys(unknown);
+    if (misspelt)
+        throw new TypeError(`a client has no option "${misspelt}": it takes { urls, apiKey, ca, zone, holder, patience, logger, traceparent }`);
+    const authority = authorityOf(ca || bare(env["TENURE_CA"]));
+    const named = urls ?? bare(env["TENURE_URLS"]);
+    const native = named === undefined ? bare(env["TENURE_ENDPOINTS"]) : undefined;
+    const addresses = String(named ?? native ?? DEVELOPMENT)
+        .split(/[\s,]+/)
+        .filter(Boolean);
+    if (addresses.length === 0)
+        throw new TypeError("urls names no server");
+    return {
+        urls: addresses.map((address) => urlOf(address, authority !== undefined, native !== undefined)),
+        apiKey: apiKeyOf(bare(apiKey ?? env["TENURE_API_KEY"])),
+        ca: authority,
+        zone: bare(zone ?? env["TENURE_ZONE"]),
+        holder: holder ?? `${(0, node_os_1.hostname)()}:${process.pid}`,
+        patience: (0, time_js_1.timeoutMillis)("patience", patience ?? "30s"),
+        log: new log_js_1.Log(logger),
+        traceparent: typeof traceparent === "function" ? traceparent : () => traceparent,
+    };
+}
+/** The text without the spaces, byte order mark and quotes around it, unless nothing is left. */
+function bare(text) {
+    return text?.trim().replace(/^(["'])(.*)\1$/s, "$2") || undefined;
+}
+function urlOf(address, hasAuthority, isNative) {
+    const hasScheme = address.includes("://");
+    const text = hasScheme ? address : `https://${address}`;
+    if (!/^https?:/i.test(text) || !URL.canParse(text)) {
+        throw new TypeError(`"${address}" is not the address of a server, such as https://10.0.0.1:7600`);
+    }
+    const url = new Address(text);
+    if (hasAuthority && url.protocol === "http:")
+        throw new TypeError(`"${address}" has no TLS, but a ca is given: write https://`);
+    const port = /^(?:\w+:\/\/)?[^/]*:(\d+)(\/|$)/.exec(address)?.[1];
+    if (Number(port) > 0) {
+        url.isLowered = isNative && !hasScheme;
+        url.fallback = url.isLowered ? Number(port) : Number(port) - 1;
+    }
+    if (hasScheme)
+        return url;
+    const isLoopback = /^(localhost|127(\.\d+){3}|\[::1\])$/.test(url.hostname);
+    if (isLoopback && !hasAuthority)
+        url.protocol = "http:";
+    url.port = String(port === undefined ? HTTP_PORT : Number(port) - Number(isNative));
+    return url;
+}
+function authorityOf(ca) {
+    if (ca === undefined)
+        return undefined;
+    const isFile = typeof ca === "string" && !ca.includes(PEM);
+    const text = (isFile ? (0, node_fs_1.readFileSync)(ca) : Buffer.from(ca)).toString();
+    if (!text.includes(PEM))
+        throw new TypeError("ca holds no PEM certificate: a server has it at /ca.crt");
+    return text.trim();
+}
+/** A file is read for each request, so that an operator can replace the key while locks are held. */
+function apiKeyOf(given) {
+    if (given === undefined)
+        return () => undefined;
+    const read = () => {
+        const key = given.startsWith("@") ? bare((0, node_fs_1.readFileSync)(given.slice(1), "utf8")) : given;
+        // A server would ignore other text, and on loopback allow everything.
+        if (key === undefined || !/^tnr_\w+$/.test(key))
+            throw new TypeError("the API key is not one of Tenure's, which look like tnr_…");
+        return key;
+    };
+    let key = read();
+    return () => {
+        try {
+            key = read();
+        }
+        catch {
+            // The file is being replaced: the last key serves meanwhile.
+        }
+        return key;
+    };
+}

@@ -1,0 +1,18 @@
+/// <reference lib="esnext.disposable" preserve="true" />
+import { Client } from "./client.js";
+import type { ClientOptions } from "./settings.js";
+export interface TestServerOptions {
+    /** The program `tenure`. Default: the variable `TENURE`, else the one in the `PATH`. */
+    program?: string;
+}
+/** A temporary server on loopback. It keeps no process alive, and ends when the process exits. */
+export interface TestServer extends AsyncDisposable {
+    /** The value for `urls` or `TENURE_URLS`. */
+    readonly url: string;
+    /** Makes a client of this server, which ignores the `TENURE_` variables. */
+    client(options?: ClientOptions): Client;
+    /** Closes these clients, ends the server, and removes its data. */
+    stop(): Promise<void>;
+}
+/** Starts `tenure serve --dev` on a free port, with empty data, and waits until it is ready. */
+export declare function startServer({ program, }?: TestServerOptions): Promise<TestServer>;

@@ -1,0 +1,192 @@
+"use strict";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Transport = void 0;
+exports.newKey = newKey;
+// "Send a request" of docs/RETRIES.md.
+const node_crypto_1 = require("node:crypto");
+const abort_js_1 = require("./abort.js");
+const errors_js_1 = require("./errors.js");
+const outcome_js_1 = require("./outcome.js");
+const schedule_js_1 = require("./schedule.js");
+const server_js_1 = require("./server.js");
+const time_js_1 = require("./time.js");
+const wait_js_1 = require("./wait.js");
+/** The servers remember an `Idempotency-Key` for a minute, and a request takes effect within 10 s. */
+const KEY_MS = 49_000;
+const NO_SERVER = "no server listens (set `urls` or TENURE_URLS, or run `tenure serve --dev`)";
+function newKey(lifetime = KEY_MS) {
+    return { value: (0, node_crypto_1.randomUUID)(), expires: (0, time_js_1.now)() + lifetime };
+}
+/** Sends a request to one server after another, until one knows its outcome. */
+class Transport {
+    #settings;
+    #servers;
+    #closer = new AbortController();
+    /** The checks that are under way. All waiting claims share them. */
+    #checks = new Map();
+    /** The server that answered last. */
+    #preferred;
+    /** The `Lock-Index` of the last answer, by which the servers refuse a late copy. */
+    #index = "0";
+    /** How long the last answered attempt took. */
+    #latency = 0;
+    constructor(settings) {
+        this.#settings = settings;
+        this.#servers = settings.urls.map((url) => new server_js_1.Server(url, settings.ca));
+        this.#preferred = this.#servers[0];
+    }
+    get patience() {
+        return this.#settings.patience;
+    }
+    get log() {
+        return this.#settings.log;
+    }
+    /** Aborts when the client is closed. */
+    get closed() {
+        return this.#closer.signal;
+    }
+    /** Cancels all requests except cleanups, and refuses new ones. */
+    close() {
+        this.#closer.abort(new errors_js_1.TenureError("closed", "the client is closed: make a new one"));
+    }
+    closeIdleConnections() {
+        for (const server of this.#servers)
+            server.closeIdleConnections();
+    }
+    async send(given) {
+        const request = this.#traced(given);
+        const options = this.#waitOptions(request);
+        const schedule = this.#schedule(request);
+        const failures = new Map();
+        let server = this.#preferred;
+        for (;;) {
+            (0, abort_js_1.throwIfAborted)(options);
+            const index = this.#index; // before the clock: one from after a long pause would let a late copy pass
+            if (schedule.left <= 0)
+                throw this.#unavailable(failures);
+            const outcome = await this.#try(server, request, index, schedule, options);
+            if ((0, outcome_js_1.isFinal)(outcome))
+                return this.#finish(server, outcome);
+            if (outcome.kind === "late" && this.#index !== index)
+                continue;
+            this.log.write("debug", `${request.method} ${request.path} failed at ${server.origin}: ${outcome.message}`);
+            failures.set(server, outcome);
+            if (this.#servers.every((each) => failures.get(each)?.kind === "rejected"))
+                throw this.#unavailable(failures);
+            // A proxy that has lost one connection may have lost all.
+            if (outcome.kind === "timeout")
+                server.closeIdleConnections();
+            const pause = schedule.onFailure(outcome);
+            if (pause > 0)
+                await (0, abort_js_1.within)(pause, [], options);
+            server = this.#servers[this.#servers.indexOf(server) + 1] ?? this.#servers[0];
+        }
+    }
+    #traced(request) {
+        const traceparent = request.background ? undefined : this.#settings.traceparent();
+        return traceparent ? { ...request, headers: { traceparent, ...request.headers } } : request;
+    }
+    #waitOptions({ signal, isCleanup, background }) {
+        return { signals: [...(signal ? [signal] : []), ...(isCleanup ? [] : [this.closed])], background };
+    }
+    #schedule({ patience = this.patience, timeout, wait = 0, silence = 0, key }) {
+        const deadline = Math.min((0, time_js_1.now)() + wait + silence + patience, key?.expires ?? Infinity);
+        return new schedule_js_1.Schedule({
+            timeout: this.#firstTimeout(timeout),
+            patience,
+            deadline,
+            servers: this.#servers.length,
+        });
+    }
+    #firstTimeout(wanted = Infinity) {
+        return Math.min(Math.max(Math.min(wanted, schedule_js_1.TIMEOUT_MS.first), 2 * this.#latency), schedule_js_1.TIMEOUT_MS.most);
+    }
+    /** Makes one attempt. Its connection is free or closed afterwards. */
+    async #try(server, request, index, schedule, options) {
+        if (request.wait) {
+            const send = (isNew) => this.#attempt(server, request, this.#index, isNew);
+            return (0, wait_js_1.waitAt)({ send, check: () => this.#check(server) }, schedule, options);
+        }
+        const attempt = this.#attempt(server, request, index, false);
+        const timeout = Math.min(schedule.timeout + (request.silence ?? 0), schedule.left);
+        try {
+            return (await (0, abort_js_1.within)(timeout, [attempt.outcome], options)) ?? outcome_js_1.TIMEOUT;
+        }
+        finally {
+            attempt.close();
+        }
+    }
+    #attempt(server, request, index, needsNewConnection) {
+        const { method, path, token, key, background } = request;
+        const { zone } = this.#settings;
+        const base = path.startsWith("/") ? "" : zone === undefined ? "/v1/" : `/v1/zones/${encodeURIComponent(zone)}/`;
+        const body = request.body && JSON.stringify(typeof request.body === "function" ? request.body() : request.body);
+        const isRelease = method === "DELETE" && token !== undefined; // whose late copy is harmless
+        const headers = {
+            ...(token && { "lock-token": token }),
+            ...(key && { "idempotency-key": key.value }),
+            ...(key && !isRelease && { "sent-after": index }),
+            ...(body && { "content-type": "application/json" }),
+            ...request.headers,
+        };
+        const sent = (0, time_js_1.now)();
+        const exchange = this.#exchange(server, {
+            method,
+            path: base + path,
+            headers,
+            body,
+            background,
+            needsNewConnection,
+        });
+        const outcome = exchange.answer.then((incoming) => {
+            if (!request.wait && !request.silence)
+                this.#latency = (0, time_js_1.now)() - sent;
+            return (0, outcome_js_1.outcomeOf)(incoming, sent, request);
+        }, outcome_js_1.failureOf);
+        return { outcome, written: exchange.written, close: () => exchange.close() };
+    }
+    /** Sends the API key with a request, and keeps the index of its answer. */
+    #exchange(server, outgoing) {
+        const apiKey = this.#settings.apiKey();
+        const headers = { ...(apiKey && { authorization: `Bearer ${apiKey}` }), ...outgoing.headers };
+        const exchange = server.send({ ...outgoing, headers });
+        const answer = exchange.answer.then((incoming) => {
+            this.#index = String(incoming.headers["lock-index"] ?? this.#index);
+            return incoming;
+        });
+        return { ...exchange, answer };
+    }
+    async #check(server) {
+        if ((0, time_js_1.now)() - server.healthyAt < wait_js_1.CHECK_MS)
+            return undefined;
+        const check = this.#checks.get(server) ?? this.#askIfReady(server).finally(() => this.#checks.delete(server));
+        this.#checks.set(server, check);
+        return check;
+    }
+    async #askIfReady(server) {
+        const exchange = this.#exchange(server, { method: "GET", path: "/readyz", headers: {}, background: true });
+        const status = exchange.answer.then(({ status }) => status, outcome_js_1.failureOf);
+        const result = (await (0, abort_js_1.within)(this.#firstTimeout(), [status], { background: true })) ?? outcome_js_1.TIMEOUT;
+        exchange.close();
+        if (typeof result !== "number")
+            return result;
+        return result < 500 ? undefined : { kind: "failed", message: `it is not ready (status ${result})` };
+    }
+    /** Logs the warnings of an answer, and returns it or throws its error. */
+    #finish(server, outcome) {
+        this.#preferred = server;
+        const body = outcome.kind === "success" ? outcome.answer.body : outcome.problem;
+        const { lock, warnings } = (body ?? {});
+        for (const warning of warnings ?? [])
+            this.log.warnOnce(warning, lock);
+        if (outcome.kind === "refusal")
+            throw (0, errors_js_1.refusal)(outcome.problem);
+        return outcome.answer;
+    }
+    #unavailable(failures) {
+        const each = this.#servers.map((server) => `${server.origin}: ${failures.get(server)?.message ?? "not tried"}`);
+        const hasNone = this.#servers.every((server) => failures.get(server)?.kind === "not-listening");
+        return new errors_js_1.Unavailable(`${hasNone ? NO_SERVER : "no server served the request"}: ${each.join("; ")}`);
+    }
+}
+exports.Transport = Transport;

@@ -1,0 +1,44 @@
+export class TenureError extends Error {
+    name = "TenureError";
+    code;
+    problem;
+    constructor(code, message, options) {
+        super(message, options);
+        this.code = code;
+        this.problem = options?.problem;
+    }
+}
+export class NotAcquired extends TenureError {
+    name = "NotAcquired";
+    get holders() {
+        return holdersOf(this.problem);
+    }
+}
+export class LockLost extends TenureError {
+    name = "LockLost";
+    constructor(message, options) {
+        super("lost", message, options);
+    }
+}
+export class Unavailable extends TenureError {
+    name = "Unavailable";
+    constructor(message) {
+        super("unavailable", message);
+    }
+}
+const NAMED_HOLDERS = 3;
+function holdersOf(problem) {
+    return [...new Set(problem?.holders?.map(({ holder }) => holder))];
+}
+export function refusal(problem) {
+    const isBusy = ["held", "limited", "wait-timeout", "no-item", "cancelled"].includes(problem.code);
+    const field = problem.field ? `${problem.field}: ` : "";
+    const holders = holdersOf(problem);
+    const more = holders.length > NAMED_HOLDERS ? " and others" : "";
+    const heldBy = holders.length > 0 ? `; held by ${holders.slice(0, NAMED_HOLDERS).join(", ")}${more}` : "";
+    const message = `${field}${problem.detail} (${problem.code})${heldBy}`;
+    return new (isBusy ? NotAcquired : TenureError)(problem.code, message, { problem });
+}
+export function hasCode(error, ...codes) {
+    return error instanceof TenureError && codes.includes(error.code);
+}

@@ -1,0 +1,119 @@
+import { onAbort } from "./abort.js";
+import { LockLost, hasCode } from "./errors.js";
+import { lockPath } from "./names.js";
+import { now, onResume, timerMillis } from "./time.js";
+const TRUSTED = 0.999;
+const STOP_MS = 4000;
+export class Lease {
+    grant;
+    terms;
+    #transport;
+    #lost = new AbortController();
+    #stopped = new AbortController();
+    #sent;
+    #length;
+    #isRevoked = false;
+    #isRenewing = false;
+    #timer;
+    #registrations = [];
+    constructor(transport, grant, terms, sent) {
+        this.#transport = transport;
+        this.grant = grant;
+        this.terms = terms;
+        this.#sent = sent;
+        this.#length = Math.min(terms.ttl, grant.remaining_ms ?? Infinity);
+    }
+    get log() {
+        return this.#transport.log;
+    }
+    get patience() {
+        return this.#transport.patience;
+    }
+    get signal() {
+        return this.#lost.signal;
+    }
+    get isRevoked() {
+        return this.#isRevoked;
+    }
+    get left() {
+        return this.#sent + this.#length * TRUSTED - now();
+    }
+    get untilLoss() {
+        return this.left - Math.min(this.terms.ttl / 4, STOP_MS);
+    }
+    get untilRenewal() {
+        return this.#sent + this.terms.ttl / 3 - now();
+    }
+    holds() {
+        if (!this.#stopped.signal.aborted && this.untilLoss <= 0) {
+            this.lose(this.#isRevoked ? "an operator revoked it" : "it was not renewed in time");
+        }
+        return !this.#stopped.signal.aborted;
+    }
+    start() {
+        const { closed } = this.#transport;
+        closed.throwIfAborted();
+        if (this.#length === Infinity)
+            return;
+        this.#registrations = [onResume(() => this.#tick())];
+        if (this.terms.renews)
+            this.#registrations.push(onAbort(closed, () => this.lose("its client was closed")));
+        this.#tick();
+    }
+    stop() {
+        clearTimeout(this.#timer);
+        for (const unregister of this.#registrations.splice(0))
+            unregister();
+        this.#stopped.abort("stopped");
+    }
+    lose(why, cause) {
+        if (this.signal.aborted)
+            return;
+        this.stop();
+        const loss = new LockLost(`the lock ${this.grant.lock} is lost: ${why}`, cause ? { cause } : {});
+        const isExpected = !this.terms.renews && this.untilLoss <= 0;
+        this.log.write(isExpected ? "debug" : "warn", loss.message);
+        this.#lost.abort(loss);
+    }
+    send(verb, request) {
+        return this.#transport.send({ ...request, path: lockPath(this.grant.lock) + verb, token: this.grant.token });
+    }
+    explain(error) {
+        if (!hasCode(error, "not-held"))
+            return error;
+        this.lose("the servers answered that it is not held", error);
+        return this.signal.reason;
+    }
+    async renew(options) {
+        this.onRenewed(await this.send("", { method: "PATCH", timeout: this.terms.ttl / 6, ...options }));
+    }
+    onRenewed({ body, sent }) {
+        this.#sent = sent;
+        this.#length = Math.min(body.ttl_ms, body.revoked_ms ?? Infinity);
+        this.#isRevoked ||= typeof body.revoked_ms === "number";
+    }
+    #tick() {
+        clearTimeout(this.#timer);
+        if (!this.holds())
+            return;
+        const { renews } = this.terms;
+        if (renews && !this.#isRenewing && this.untilRenewal <= 0)
+            void this.#renewInBackground();
+        const untilRenewal = renews && !this.#isRenewing ? this.untilRenewal : Infinity;
+        this.#timer = setTimeout(() => this.#tick(), timerMillis(Math.min(untilRenewal, this.untilLoss)));
+        if (!renews)
+            this.#timer.unref();
+    }
+    async #renewInBackground() {
+        this.#isRenewing = true;
+        try {
+            await this.renew({ signal: this.#stopped.signal, patience: Infinity, background: true });
+        }
+        catch (error) {
+            if (this.holds())
+                this.lose(`its renewal failed: ${error.message}`, error);
+        }
+        this.#isRenewing = false;
+        this.#tick();
+    }
+}

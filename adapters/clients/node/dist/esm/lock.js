@@ -1,0 +1,149 @@
+import { runBlock } from "./blocks.js";
+import { Ending } from "./ending.js";
+import { LockLost, hasCode } from "./errors.js";
+import { newKey } from "./transport.js";
+const forgotten = new FinalizationRegistry((lease) => {
+    if (!lease.holds())
+        return;
+    const advice = "keep a reference and release it, or use withLock";
+    lease.log.write("warn", `the lock ${lease.grant.lock} has no reference, and is renewed until the exit: ${advice}`);
+});
+export class Lock {
+    #lease;
+    #wanted;
+    #ending;
+    #hasLeft = false;
+    constructor(lease, wanted, ending = new Ending(lease)) {
+        this.#lease = lease;
+        this.#wanted = wanted;
+        this.#ending = ending;
+        ending.entries += 1;
+        if (lease.terms.renews)
+            forgotten.register(this, lease, this);
+    }
+    get name() {
+        return this.#lease.grant.lock;
+    }
+    get fence() {
+        return this.#lease.grant.fence;
+    }
+    get token() {
+        return this.#lease.grant.token;
+    }
+    get signal() {
+        this.#lease.holds();
+        return this.#lease.signal;
+    }
+    get held() {
+        return !this.#hasLeft && this.#lease.holds();
+    }
+    get revoked() {
+        return this.#lease.isRevoked;
+    }
+    check() {
+        this.signal.throwIfAborted();
+        if (!this.held)
+            throw new LockLost(`the lock ${this.name} was released`);
+    }
+    async release() {
+        await this.end("release");
+    }
+    async run(work) {
+        forgotten.unregister(this);
+        let result;
+        try {
+            this.check();
+            result = await runBlock({ lock: this, wanted: this.#wanted }, () => work(this));
+        }
+        catch (cause) {
+            const loss = this.signal.reason;
+            await this.#leave(false).catch((error) => this.#warnOfFailedEnd(error));
+            throw loss instanceof LockLost && loss !== cause ? new LockLost(loss.message, { cause }) : cause;
+        }
+        await this.#leave(true);
+        this.signal.throwIfAborted();
+        return result;
+    }
+    async [Symbol.asyncDispose]() {
+        await this.#leave(false);
+        this.signal.throwIfAborted();
+    }
+    enter() {
+        return new Lock(this.#lease, this.#wanted, this.#ending);
+    }
+    async end(verb) {
+        forgotten.unregister(this);
+        if (this.#hasLeft)
+            return;
+        if (this.#ending.entries === 1)
+            return this.#ending.end(verb);
+        this.#ending.entries -= 1;
+        this.#hasLeft = true;
+    }
+    async #leave(hasSucceeded) {
+        const verb = this.#ending.verb ?? (this.#lease.grant.item ? (hasSucceeded ? "done" : "fail") : "release");
+        try {
+            await this.end(verb);
+        }
+        catch (error) {
+            const isHarmless = verb === "release" && hasCode(error, "unavailable") && this.#lease.left < Infinity;
+            if (!isHarmless)
+                throw error;
+            this.#warnOfFailedEnd(error);
+        }
+    }
+    #warnOfFailedEnd(error) {
+        if (hasCode(error, "lost"))
+            return;
+        this.#lease.log.write("warn", `the lock ${this.name} may not be released: ${error.message}`);
+    }
+}
+export class Item extends Lock {
+    #item;
+    constructor(lease, item) {
+        super(lease);
+        this.#item = item;
+    }
+    get id() {
+        return this.#item.item;
+    }
+    get channel() {
+        return this.#item.channel ?? undefined;
+    }
+    get data() {
+        return this.#item.data ?? this.bytes.toString();
+    }
+    get bytes() {
+        const { data, data_hex } = this.#item;
+        return data_hex ? Buffer.from(data_hex, "hex") : Buffer.from(data ?? "");
+    }
+    get attempt() {
+        return this.#item.attempts;
+    }
+    async done() {
+        await this.end("done");
+    }
+    async fail() {
+        await this.end("fail");
+    }
+}
+export class Leadership extends Lock {
+    #lease;
+    constructor(lease, wanted) {
+        super(lease, wanted);
+        this.#lease = lease;
+    }
+    async proclaim(value, { signal } = {}) {
+        this.check();
+        const body = { value };
+        try {
+            await this.#lease.send(":write", { method: "POST", body, key: newKey(), signal });
+        }
+        catch (error) {
+            throw this.#lease.explain(error);
+        }
+    }
+    async resign() {
+        await this.release();
+    }
+}

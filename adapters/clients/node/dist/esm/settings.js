@@ -1,0 +1,88 @@
+import { readFileSync } from "node:fs";
+import { hostname } from "node:os";
+import { Log } from "./log.js";
+import { timeoutMillis } from "./time.js";
+export class Address extends URL {
+    fallback;
+    isLowered = false;
+}
+const DEVELOPMENT = "127.0.0.1:7600,127.0.0.1:7610,127.0.0.1:7620";
+const HTTP_PORT = 7600;
+const PEM = "-----BEGIN CERTIFICATE-----";
+export function settingsOf(options, env) {
+    const { urls, apiKey, ca, zone, holder, patience, logger, traceparent, ...unknown } = options;
+    const [misspelt] = Object.keys(unknown);
+    if (misspelt)
+        throw new TypeError(`a client has no option "${misspelt}": it takes { urls, apiKey, ca, zone, holder, patience, logger, traceparent }`);
+    const authority = authorityOf(ca || bare(env["TENURE_CA"]));
+    const named = urls ?? bare(env["TENURE_URLS"]);
+    const native = named === undefined ? bare(env["TENURE_ENDPOINTS"]) : undefined;
+    const addresses = String(named ?? native ?? DEVELOPMENT)
+        .split(/[\s,]+/)
+        .filter(Boolean);
+    if (addresses.length === 0)
+        throw new TypeError("urls names no server");
+    return {
+        urls: addresses.map((address) => urlOf(address, authority !== undefined, native !== undefined)),
+        apiKey: apiKeyOf(bare(apiKey ?? env["TENURE_API_KEY"])),
+        ca: authority,
+        zone: bare(zone ?? env["TENURE_ZONE"]),
+        holder: holder ?? `${hostname()}:${process.pid}`,
+        patience: timeoutMillis("patience", patience ?? "30s"),
+        log: new Log(logger),
+        traceparent: typeof traceparent === "function" ? traceparent : () => traceparent,
+    };
+}
+function bare(text) {
+    return text?.trim().replace(/^(["'])(.*)\1$/s, "$2") || undefined;
+}
+function urlOf(address, hasAuthority, isNative) {
+    const hasScheme = address.includes("://");
+    const text = hasScheme ? address : `https://${address}`;
+    if (!/^https?:/i.test(text) || !URL.canParse(text)) {
+        throw new TypeError(`"${address}" is not the address of a server, such as https://10.0.0.1:7600`);
+    }
+    const url = new Address(text);
+    if (hasAuthority && url.protocol === "http:")
+        throw new TypeError(`"${address}" has no TLS, but a ca is given: write https://`);
+    const port = /^(?:\w+:\/\/)?[^/]*:(\d+)(\/|$)/.exec(address)?.[1];
+    if (Number(port) > 0) {
+        url.isLowered = isNative && !hasScheme;
+        url.fallback = url.isLowered ? Number(port) : Number(port) - 1;
+    }
+    if (hasScheme)
+        return url;
+    const isLoopback = /^(localhost|127(\.\d+){3}|\[::1\])$/.test(url.hostname);
+    if (isLoopback && !hasAuthority)
+        url.protocol = "http:";
+    url.port = String(port === undefined ? HTTP_PORT : Number(port) - Number(isNative));
+    return url;
+}
+function authorityOf(ca) {
+    if (ca === undefined)
+        return undefined;
+    const isFile = typeof ca === "string" && !ca.includes(PEM);
+    const text = (isFile ? readFileSync(ca) : Buffer.from(ca)).toString();
+    if (!text.includes(PEM))
+        throw new TypeError("ca holds no PEM certificate: a server has it at /ca.crt");
+    return text.trim();
+}
+function apiKeyOf(given) {
+    if (given === undefined)
+        return () => undefined;
+    const read = () => {
+        const key = given.startsWith("@") ? bare(readFileSync(given.slice(1), "utf8")) : given;
+        if (key === undefined || !/^tnr_\w+$/.test(key))
+            throw new TypeError("the API key is not one of Tenure's, which look like tnr_…");
+        return key;
+    };
+    let key = read();
+    return () => {
+        try {
+            key = read();
+        }
+        catch {
+        }
+        return key;
+    };
+}

@@ -1,0 +1,28 @@
+import { lockPath, nameText } from "./names.js";
+import { span } from "./time.js";
+const WATCH_MS = 5000;
+export function stateOf({ state, holders, waiting }) {
+    return { state, holders: holders.map(({ holder, fence, mode }) => ({ holder, fence, mode })), waiting };
+}
+export function leaderOf({ holders: [first], written }) {
+    if (!first)
+        return undefined;
+    const value = written?.fence === first.fence ? written.value : undefined;
+    return { fence: first.fence, holder: first.holder, value: value || undefined };
+}
+export async function read(transport, name, signal) {
+    return transport.send({ method: "GET", path: lockPath(name), signal });
+}
+export async function* follow(transport, name, viewOf, signal) {
+    let known;
+    for (;;) {
+        const { body, index } = await read(transport, name, signal);
+        const view = viewOf(body);
+        const seen = JSON.stringify([view]);
+        if (seen !== known)
+            yield view;
+        known = seen;
+        const path = `events?lock=${encodeURIComponent(nameText(name))}&since=${index}&wait=${span(WATCH_MS)}`;
+        await transport.send({ method: "GET", path, silence: WATCH_MS, signal });
+    }
+}

@@ -1,0 +1,88 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { within } from "./abort.js";
+import { Client } from "./client.js";
+const START_MS = 30_000;
+const STARTS = 10;
+const PORT_MAX = 65_000;
+export async function startServer({ program = process.env["TENURE"] || "tenure", } = {}) {
+    for (let starts = 1;; starts += 1) {
+        const server = new DevServer(program, await freePort());
+        try {
+            await server.ready();
+            return server;
+        }
+        catch (error) {
+            await server.stop();
+            if (starts === STARTS || !/\bin use\b/i.test(error.message))
+                throw error;
+        }
+    }
+}
+async function freePort() {
+    const probe = createServer();
+    await once(probe.listen(0, "127.0.0.1"), "listening");
+    const { port } = probe.address();
+    await once(probe.close(), "close");
+    return port > PORT_MAX ? port - 1000 : port;
+}
+const running = new Set();
+process.once("exit", () => running.forEach((server) => server.kill()));
+class DevServer {
+    url;
+    #folder = mkdtempSync(join(tmpdir(), "tenure-test-"));
+    #child;
+    #clients = [];
+    #ended;
+    constructor(program, port) {
+        this.url = `http://127.0.0.1:${port}`;
+        const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("TENURE_")));
+        const words = ["serve", "--dev", "--port", String(port), "--data", join(this.#folder, "data")];
+        const child = (this.#child = spawn(program, words, { env, stdio: ["ignore", "pipe", "pipe"] }));
+        running.add(this);
+        let log = "";
+        child.stderr.setEncoding("utf8").on("data", (text) => (log = (log + text).slice(-4000)));
+        this.#ended = new Promise((resolve) => {
+            const advice = "install Tenure, and put it in the PATH or set TENURE";
+            child.on("error", (cause) => resolve(new Error(`cannot run ${program}: ${advice}`, { cause })));
+            child.on("close", () => resolve(new Error(`${program} serve has ended: ${log.trim()}`)));
+        });
+    }
+    async ready() {
+        const child = this.#child;
+        const isReady = once(child.stdout, "data").then(() => this.client().request("GET", "/readyz"));
+        const failure = await within(START_MS, [isReady.then(() => null), this.#ended]);
+        if (failure !== null)
+            throw failure ?? new Error(`the server was not ready within ${START_MS / 1000} s`);
+        for (const handle of this.#handles)
+            handle.unref();
+    }
+    get #handles() {
+        return [this.#child, this.#child.stdout, this.#child.stderr];
+    }
+    client(options = {}) {
+        const client = new Client({ urls: this.url, ...options }, {});
+        this.#clients.push(client);
+        return client;
+    }
+    async stop() {
+        await Promise.all(this.#clients.splice(0).map((client) => client.close()));
+        for (const handle of this.#handles)
+            handle.ref();
+        this.#child.kill("SIGKILL");
+        await this.#ended;
+        this.kill();
+    }
+    kill() {
+        running.delete(this);
+        this.#child.kill("SIGKILL");
+        rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 });
+    }
+    async [Symbol.asyncDispose]() {
+        await this.stop();
+    }
+}

@@ -1,0 +1,174 @@
+import { randomUUID } from "node:crypto";
+import { throwIfAborted, within } from "./abort.js";
+import { TenureError, Unavailable, refusal } from "./errors.js";
+import { TIMEOUT, failureOf, isFinal, outcomeOf } from "./outcome.js";
+import { Schedule, TIMEOUT_MS } from "./schedule.js";
+import { Server } from "./server.js";
+import { now } from "./time.js";
+import { CHECK_MS, waitAt } from "./wait.js";
+const KEY_MS = 49_000;
+const NO_SERVER = "no server listens (set `urls` or TENURE_URLS, or run `tenure serve --dev`)";
+export function newKey(lifetime = KEY_MS) {
+    return { value: randomUUID(), expires: now() + lifetime };
+}
+export class Transport {
+    #settings;
+    #servers;
+    #closer = new AbortController();
+    #checks = new Map();
+    #preferred;
+    #index = "0";
+    #latency = 0;
+    constructor(settings) {
+        this.#settings = settings;
+        this.#servers = settings.urls.map((url) => new Server(url, settings.ca));
+        this.#preferred = this.#servers[0];
+    }
+    get patience() {
+        return this.#settings.patience;
+    }
+    get log() {
+        return this.#settings.log;
+    }
+    get closed() {
+        return this.#closer.signal;
+    }
+    close() {
+        this.#closer.abort(new TenureError("closed", "the client is closed: make a new one"));
+    }
+    closeIdleConnections() {
+        for (const server of this.#servers)
+            server.closeIdleConnections();
+    }
+    async send(given) {
+        const request = this.#traced(given);
+        const options = this.#waitOptions(request);
+        const schedule = this.#schedule(request);
+        const failures = new Map();
+        let server = this.#preferred;
+        for (;;) {
+            throwIfAborted(options);
+            const index = this.#index;
+            if (schedule.left <= 0)
+                throw this.#unavailable(failures);
+            const outcome = await this.#try(server, request, index, schedule, options);
+            if (isFinal(outcome))
+                return this.#finish(server, outcome);
+            if (outcome.kind === "late" && this.#index !== index)
+                continue;
+            this.log.write("debug", `${request.method} ${request.path} failed at ${server.origin}: ${outcome.message}`);
+            failures.set(server, outcome);
+            if (this.#servers.every((each) => failures.get(each)?.kind === "rejected"))
+                throw this.#unavailable(failures);
+            if (outcome.kind === "timeout")
+                server.closeIdleConnections();
+            const pause = schedule.onFailure(outcome);
+            if (pause > 0)
+                await within(pause, [], options);
+            server = this.#servers[this.#servers.indexOf(server) + 1] ?? this.#servers[0];
+        }
+    }
+    #traced(request) {
+        const traceparent = request.background ? undefined : this.#settings.traceparent();
+        return traceparent ? { ...request, headers: { traceparent, ...request.headers } } : request;
+    }
+    #waitOptions({ signal, isCleanup, background }) {
+        return { signals: [...(signal ? [signal] : []), ...(isCleanup ? [] : [this.closed])], background };
+    }
+    #schedule({ patience = this.patience, timeout, wait = 0, silence = 0, key }) {
+        const deadline = Math.min(now() + wait + silence + patience, key?.expires ?? Infinity);
+        return new Schedule({
+            timeout: this.#firstTimeout(timeout),
+            patience,
+            deadline,
+            servers: this.#servers.length,
+        });
+    }
+    #firstTimeout(wanted = Infinity) {
+        return Math.min(Math.max(Math.min(wanted, TIMEOUT_MS.first), 2 * this.#latency), TIMEOUT_MS.most);
+    }
+    async #try(server, request, index, schedule, options) {
+        if (request.wait) {
+            const send = (isNew) => this.#attempt(server, request, this.#index, isNew);
+            return waitAt({ send, check: () => this.#check(server) }, schedule, options);
+        }
+        const attempt = this.#attempt(server, request, index, false);
+        const timeout = Math.min(schedule.timeout + (request.silence ?? 0), schedule.left);
+        try {
+            return (await within(timeout, [attempt.outcome], options)) ?? TIMEOUT;
+        }
+        finally {
+            attempt.close();
+        }
+    }
+    #attempt(server, request, index, needsNewConnection) {
+        const { method, path, token, key, background } = request;
+        const { zone } = this.#settings;
+        const base = path.startsWith("/") ? "" : zone === undefined ? "/v1/" : `/v1/zones/${encodeURIComponent(zone)}/`;
+        const body = request.body && JSON.stringify(typeof request.body === "function" ? request.body() : request.body);
+        const isRelease = method === "DELETE" && token !== undefined;
+        const headers = {
+            ...(token && { "lock-token": token }),
+            ...(key && { "idempotency-key": key.value }),
+            ...(key && !isRelease && { "sent-after": index }),
+            ...(body && { "content-type": "application/json" }),
+            ...request.headers,
+        };
+        const sent = now();
+        const exchange = this.#exchange(server, {
+            method,
+            path: base + path,
+            headers,
+            body,
+            background,
+            needsNewConnection,
+        });
+        const outcome = exchange.answer.then((incoming) => {
+            if (!request.wait && !request.silence)
+                this.#latency = now() - sent;
+            return outcomeOf(incoming, sent, request);
+        }, failureOf);
+        return { outcome, written: exchange.written, close: () => exchange.close() };
+    }
+    #exchange(server, outgoing) {
+        const apiKey = this.#settings.apiKey();
+        const headers = { ...(apiKey && { authorization: `Bearer ${apiKey}` }), ...outgoing.headers };
+        const exchange = server.send({ ...outgoing, headers });
+        const answer = exchange.answer.then((incoming) => {
+            this.#index = String(incoming.headers["lock-index"] ?? this.#index);
+            return incoming;
+        });
+        return { ...exchange, answer };
+    }
+    async #check(server) {
+        if (now() - server.healthyAt < CHECK_MS)
+            return undefined;
+        const check = this.#checks.get(server) ?? this.#askIfReady(server).finally(() => this.#checks.delete(server));
+        this.#checks.set(server, check);
+        return check;
+    }
+    async #askIfReady(server) {
+        const exchange = this.#exchange(server, { method: "GET", path: "/readyz", headers: {}, background: true });
+        const status = exchange.answer.then(({ status }) => status, failureOf);
+        const result = (await within(this.#firstTimeout(), [status], { background: true })) ?? TIMEOUT;
+        exchange.close();
+        if (typeof result !== "number")
+            return result;
+        return result < 500 ? undefined : { kind: "failed", message: `it is not ready (status ${result})` };
+    }
+    #finish(server, outcome) {
+        this.#preferred = server;
+        const body = outcome.kind === "success" ? outcome.answer.body : outcome.problem;
+        const { lock, warnings } = (body ?? {});
+        for (const warning of warnings ?? [])
+            this.log.warnOnce(warning, lock);
+        if (outcome.kind === "refusal")
+            throw refusal(outcome.problem);
+        return outcome.answer;
+    }
+    #unavailable(failures) {
+        const each = this.#servers.map((server) => `${server.origin}: ${failures.get(server)?.message ?? "not tried"}`);
+        const hasNone = this.#servers.every((server) => failures.get(server)?.kind === "not-listening");
+        return new Unavailable(`${hasNone ? NO_SERVER : "no server served the request"}: ${each.join("; ")}`);
+    }
+}

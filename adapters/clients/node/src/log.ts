@@ -1,0 +1,46 @@
+import { debuglog } from "node:util";
+
+/** What the client needs of a logger. `console`, pino and winston fit. */
+export interface Logger {
+    /** Gets the servers' warnings, lost locks, and releases that failed. */
+    warn(message: string): void;
+    /** Gets each failed attempt of a request. */
+    debug?(message: string): void;
+}
+
+const debug = debuglog("tenure");
+const DEFAULT_LOGGER: Logger = {
+    warn: (message) => process.emitWarning(message, "TenureWarning"),
+    debug: (message) => debug("%s", message),
+};
+
+/** The warnings that each logger has had, from any client. */
+const warningsByLogger = new WeakMap<Logger, Set<string>>();
+const WARNINGS_MAX = 1000;
+
+/** Writes to a logger. A logger that throws does not affect locks. */
+export class Log {
+    readonly #logger: Logger;
+
+    constructor(logger = DEFAULT_LOGGER) {
+        if (typeof logger.warn !== "function") throw new TypeError("logger needs a method warn, as console has");
+        this.#logger = logger;
+    }
+
+    write(level: keyof Logger, message: string): void {
+        try {
+            this.#logger[level]?.(message);
+        } catch {
+            // There is no other place to report it.
+        }
+    }
+
+    /** Logs a warning, unless it has been logged before, for any lock. */
+    warnOnce(warning: string, lock: string | undefined): void {
+        const logged = warningsByLogger.get(this.#logger) ?? new Set();
+        if (logged.has(warning)) return;
+        if (logged.size >= WARNINGS_MAX) logged.clear();
+        warningsByLogger.set(this.#logger, logged.add(warning));
+        this.write("warn", lock ? `${lock}: ${warning}` : warning);
+    }
+}

@@ -1,0 +1,81 @@
+// The table of outcomes in docs/RETRIES.md.
+import { refusal } from "./errors.js";
+import type { ProblemBody } from "./openapi.js";
+import { type Incoming, Untrusted, isRefused } from "./server.js";
+
+export interface Answer<Body> {
+    body: Body;
+    /** When the client sent the attempt that was answered. */
+    sent: number;
+    /** The position of the answer in the log. */
+    index: string;
+}
+
+/** An attempt that leaves the outcome of its request open. */
+export interface Failure {
+    /** After `rejected`, another attempt at the same server would fail in the same way. */
+    kind: "late" | "timeout" | "rejected" | "not-listening" | "failed";
+    message: string;
+    retryAfter?: number;
+}
+
+/** An answer that ends a request. */
+export type Final = { kind: "success"; answer: Answer<unknown> } | { kind: "refusal"; problem: ProblemBody };
+
+export type Outcome = Final | Failure;
+
+/** One try of a request, at one server. */
+export interface Attempt {
+    /** It never rejects. */
+    outcome: Promise<Outcome>;
+    written: Promise<void>;
+    close(): void;
+}
+
+export const TIMEOUT: Failure = { kind: "timeout", message: "no answer" };
+
+export function isFinal(outcome: Outcome): outcome is Final {
+    return outcome.kind === "success" || outcome.kind === "refusal";
+}
+
+/** The unusual answers that are a success for a request. */
+export interface Accepted {
+    /** The status 202. */
+    acceptsTicket?: boolean;
+    /** A body that is not JSON. */
+    acceptsBytes?: boolean;
+}
+
+export function outcomeOf({ status, headers, bytes }: Incoming, sent: number, accepted: Accepted): Outcome {
+    if (status === 202 && !accepted.acceptsTicket) return { kind: "failed", message: "no majority has ended the wait" };
+    const type = headers["content-type"] ?? "";
+    const index = headers["lock-index"];
+    const success = (body: unknown): Outcome => ({ kind: "success", answer: { body, sent, index: String(index) } });
+    const json = (): unknown => JSON.parse(bytes.toString());
+    try {
+        if (type.startsWith("application/problem+json")) return outcomeOfProblem(json() as ProblemBody);
+        if (status < 300 && type.startsWith("application/json")) return success(json());
+        if (status < 300 && accepted.acceptsBytes && headers["request-id"]) return success(bytes);
+    } catch {
+        // It is not from a server of Tenure, like an answer of another type.
+    }
+    // A proxy would refuse the same credentials or the same size again.
+    const kind = [401, 403, 413].includes(status) ? "rejected" : "failed";
+    return { kind, message: `status ${status}, and not an answer of Tenure` };
+}
+
+function outcomeOfProblem(problem: ProblemBody): Outcome {
+    const { code, status, retry_after_ms } = problem;
+    if (typeof code !== "string") throw new TypeError("a problem of Tenure has a code");
+    if (code === "late") return { kind: "late", message: refusal(problem).message };
+    // A key keeps its `quota` for a minute.
+    if (code === "quota" || (status !== 429 && status < 500)) return { kind: "refusal", problem };
+    return { kind: "failed", message: refusal(problem).message, retryAfter: retry_after_ms ?? undefined };
+}
+
+/** The outcome of an attempt whose connection failed. */
+export function failureOf(error: NodeJS.ErrnoException): Failure {
+    const kind = error instanceof Untrusted ? "rejected" : isRefused(error) ? "not-listening" : "failed";
+    // The error for a host with several addresses has only a code.
+    return { kind, message: error.message.trim() || String(error.code) };
+}

@@ -1,0 +1,80 @@
+// The pool, the checks of waiting claims, and what requests carry.
+import assert from "node:assert/strict";
+import { EventEmitter, getEventListeners, once } from "node:events";
+import type { Socket } from "node:net";
+import { test } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import { Client } from "tenure";
+import { GRANT, mock, problem, recorder, runProgram } from "./mock.js";
+
+test("clients share their connections, and `close` ends the idle ones", async (t) => {
+    const { urls, server } = await mock(t, () => [200, { item: "1" }]);
+    const sockets: Socket[] = [];
+    server.on("connection", (socket) => sockets.push(socket)).keepAliveTimeout = 0;
+    for (let count = 0; count < 20; count += 1) await new Client({ urls }).push("q", "x");
+    assert.equal(sockets.length, 1);
+    await Promise.all([
+        once(sockets[0]!, "close", { signal: AbortSignal.timeout(20_000) }),
+        new Client({ urls }).close(),
+    ]);
+});
+
+test("waiting claims share one listener of their signal, and the check of a server that is not ready", async (t) => {
+    const cancel = new AbortController();
+    const unready = await mock(t, ({ url }) => (url === "/readyz" ? problem(503, "not-ready") : undefined));
+    const ready = await mock(t, () => GRANT);
+    const client = new Client({ urls: [unready.urls, ready.urls] });
+    const options = { signal: cancel.signal, renew: false };
+    const claims = Promise.all(Array.from({ length: 20 }, () => client.lock("a", options)));
+    await once(unready.server, "request");
+    assert.equal(getEventListeners(cancel.signal, "abort").length, 1);
+    await claims;
+    // A claim whose silence ends after one check has been answered begins the next.
+    assert(unready.seen.filter(({ url }) => url === "/readyz").length < 10);
+    assert.equal(ready.seen.length, 20);
+});
+
+test("a wait with little patience survives a broken connection", async (t) => {
+    const { urls } = await mock(t, async ({ url, response }, count) => {
+        if (url === "/readyz") return [200, {}];
+        if (count === 1) return void response.destroy();
+        return setTimeout(900, GRANT); // which is longer than the patience
+    });
+    assert.equal((await new Client({ urls, patience: 600 }).lock("a", { renew: false })).fence, 7);
+});
+
+test("a request has the caller's trace context, and a renewal has none", async (t) => {
+    const events = new EventEmitter();
+    const { urls, seen } = await mock(t, ({ method }) => {
+        events.emit(method);
+        return GRANT;
+    });
+    let span = 0;
+    const client = new Client({ urls, traceparent: () => `span-${++span}` });
+    await client.withLock("a", { ttl: "1500ms" }, () => once(events, "PATCH"));
+    assert.deepEqual(
+        [seen[0]?.headers["traceparent"], seen.at(-1)?.headers["traceparent"]],
+        ["span-1", `span-${span}`],
+    );
+    assert(seen.some(({ method, headers }) => method === "PATCH" && !headers["traceparent"]));
+});
+
+test("a logger that throws costs no lock", async (t) => {
+    const { urls } = await mock(t, () => [200, { ...GRANT[1], warnings: ["a mistake"] }]);
+    const logger = { ...recorder(), warn: () => assert.fail("a broken logger") };
+    assert.equal(await new Client({ urls, logger }).withLock("a", (lock) => lock.fence), 7);
+});
+
+test("a lock without a reference stays held, with a warning", async (t) => {
+    const { urls, seen } = await mock(t, ({ method }) => {
+        // The program ends with the loss.
+        return method === "PATCH" && seen.length > 2 ? problem(409, "not-held") : [200, { ...GRANT[1], ttl_ms: 1500 }];
+    });
+    const program = `
+    async function main() {
+        const lock = await new tenure.Client({ urls: "${urls}", logger: { warn: console.log } }).lock("a", { ttl: 1500 });
+    }
+    await main();
+    setInterval(gc, 50).unref();`;
+    assert.match(await runProgram(program, "--expose-gc"), /a has no reference.*\n.*its renewal failed/);
+});

@@ -1,0 +1,100 @@
+// Claims inside blocks, against the server of TENURE_URLS.
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { EventEmitter, once } from "node:events";
+import { test } from "node:test";
+import { Client, type Lock, currentLock } from "tenure";
+
+assert(process.env["TENURE_URLS"], "TENURE_URLS names the server of these tests");
+const client = new Client();
+const DEADLOCK = { code: "deadlock", message: /reentrant/ };
+
+async function hasWaiter(name: string): Promise<void> {
+    for await (const { waiting } of client.watch(name)) if (waiting > 0) return;
+}
+
+test("a claim that could wait forever for its own block fails at once", async () => {
+    const [name, other] = [randomUUID(), randomUUID()];
+    await client.withLock(name, () =>
+        client.withLock(other, { shared: true }, async () => {
+            await assert.rejects(client.lock(name), DEADLOCK);
+            await assert.rejects(new Client().lock([randomUUID(), name], { shared: true }), DEADLOCK);
+            await assert.rejects(client.campaign(name, "value"), DEADLOCK);
+            await assert.rejects(client.lock(other, { reentrant: true }), DEADLOCK);
+            await assert.rejects(client.lock([name, randomUUID()], { reentrant: true }), DEADLOCK);
+            await assert.rejects(client.lock(name, { reentrant: true, limits: "a=b" }), DEADLOCK);
+            assert.equal(await client.tryLock(name), null);
+        }),
+    );
+    await client.withLock({ a: name, b: 1 }, () => assert.rejects(client.lock({ b: "1", a: name }), DEADLOCK));
+});
+
+test("shared locks, permits that fit, and a released lock can be taken again", async () => {
+    const name = randomUUID();
+    await client.withLock(name, { shared: true }, () => client.withLock(name, { shared: true }, () => {}));
+    const permit = { capacity: 2 };
+    await client.withLock(name, permit, () =>
+        client.withLock(name, permit, () => assert.rejects(client.lock(name, permit), DEADLOCK)),
+    );
+    await client.withLock(name, async (lock) => {
+        await lock.release();
+        await client.withLock(name, () => {});
+    });
+});
+
+test("a task that merely contends waits, even if it is reentrant", async () => {
+    const [name, events] = [randomUUID(), new EventEmitter()];
+    const rival = once(events, "held").then(() => client.withLock(name, { reentrant: true }, ({ fence }) => fence));
+    const first = await client.withLock(name, async ({ fence }) => {
+        events.emit("held");
+        await hasWaiter(name);
+        return fence;
+    });
+    assert((await rival) > first);
+});
+
+test("work that a block starts and does not await gets the lock after it", async () => {
+    const [name, events] = [randomUUID(), new EventEmitter()];
+    const started: Promise<number>[] = [];
+    const fenceOf = (lock: Lock) => lock.fence;
+    const first = await client.withLock(name, async ({ fence }) => {
+        started.push(client.withLock(name, { wait: "forever" }, fenceOf));
+        started.push(new Client({ holder: "another" }).withLock(name, fenceOf));
+        started.push(once(events, "ended").then(() => client.withLock(name, { reentrant: true }, fenceOf)));
+        await hasWaiter(name);
+        started.push(client.withLock(name, fenceOf));
+        return fence;
+    });
+    events.emit("ended");
+    assert.equal(new Set([first, ...(await Promise.all(started))]).size, 5);
+});
+
+test("a re-entered lock is released with its last entry", async () => {
+    const name = randomUUID();
+    const [outer, inner] = await client.withLock([name, randomUUID()], async (outer) => {
+        assert.equal(await client.withLock(name, { reentrant: true, shared: true }, (lock) => lock.fence), outer.fence);
+        assert(outer.held);
+        return [outer, await client.lock(name, { reentrant: true })];
+    });
+    await outer.release();
+    assert(!outer.held && inner.held);
+    assert.equal((await client.locked(name))?.fence, outer.fence);
+    await inner.release();
+    assert.equal(await client.locked(name), null);
+});
+
+test("a wrapped function keeps its arguments and `this`, and finds its lock", async () => {
+    const prefix = randomUUID();
+    const account = {
+        balance: 5,
+        add: client.wrap(
+            (id) => `${prefix}/${id}`,
+            { ttl: "1m" },
+            function add(this: { balance: number }, id: number, amount: number) {
+                return `${currentLock()?.name}: ${this.balance + amount}`;
+            },
+        ),
+    };
+    assert.equal(await account.add(7, 2), `${prefix}/7: 7`);
+    assert.deepEqual([account.add.name, currentLock(), await client.locked(`${prefix}/7`)], ["add", undefined, null]);
+});
