@@ -78,8 +78,13 @@ export class Server {
     }
 
     #sendTo(url: URL, { method, path, headers, body, background, needsNewConnection = false }: Outgoing): Exchange {
+        // With all these options, Node.js 20.5 would take them for a URL, and ignore the path.
+        const { protocol, hostname, port, auth } = urlToHttpOptions(url);
         const options: https.RequestOptions = {
-            ...urlToHttpOptions(url),
+            protocol,
+            hostname,
+            port,
+            auth,
             agent: agentFor(url, needsNewConnection),
             ca: this.#ca,
             method,

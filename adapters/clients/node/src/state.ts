@@ -1,6 +1,8 @@
 // Reads and watches locks.
+import { hasCode } from "./errors.js";
 import { type Name, lockPath, nameText } from "./names.js";
 import type { HolderBody, LockBody } from "./openapi.js";
+import { TIMEOUT_MS } from "./schedule.js";
 import { span } from "./time.js";
 import type { Transport } from "./transport.js";
 
@@ -59,6 +61,11 @@ export async function* follow<View>(
         if (seen !== known) yield view;
         known = seen;
         const path = `events?lock=${encodeURIComponent(nameText(name))}&since=${index}&wait=${span(WATCH_MS)}`;
-        await transport.send({ method: "GET", path, silence: WATCH_MS, signal });
+        try {
+            await transport.send({ method: "GET", path, silence: WATCH_MS, patience: TIMEOUT_MS.first, signal });
+        } catch (error) {
+            // Silence is normal here, so only the next read can tell an outage.
+            if (!hasCode(error, "unavailable")) throw error;
+        }
     }
 }

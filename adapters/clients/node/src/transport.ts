@@ -57,7 +57,7 @@ export class Transport {
     readonly #closer = new AbortController();
     /** The checks that are under way. All waiting claims share them. */
     readonly #checks = new Map<Server, Promise<Failure | undefined>>();
-    /** The server that answered last. */
+    /** The server that answered last, unless it has failed since. */
     #preferred: Server;
     /** The `Lock-Index` of the last answer, by which the servers refuse a late copy. */
     #index = "0";
@@ -115,8 +115,15 @@ export class Transport {
             if (outcome.kind === "timeout") server.closeIdleConnections();
             const pause = schedule.onFailure(outcome);
             if (pause > 0) await within(pause, [], options);
-            server = this.#servers[this.#servers.indexOf(server) + 1] ?? this.#servers[0]!;
+            server = this.#moveOnFrom(server);
         }
+    }
+
+    /** Returns the next server. Later requests avoid the failed one too, since this one may have no time left. */
+    #moveOnFrom(failed: Server): Server {
+        const next = this.#servers[this.#servers.indexOf(failed) + 1] ?? this.#servers[0]!;
+        if (this.#preferred === failed) this.#preferred = next;
+        return next;
     }
 
     #traced(request: Request): Request {

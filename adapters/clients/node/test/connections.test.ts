@@ -5,7 +5,7 @@ import type { Socket } from "node:net";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { Client } from "tenure";
-import { GRANT, mock, problem, recorder, runProgram } from "./mock.js";
+import { GRANT, mock, problem, recorder, runProgram, suspender } from "./mock.js";
 
 test("clients share their connections, and `close` ends the idle ones", async (t) => {
     const { urls, server } = await mock(t, () => [200, { item: "1" }]);
@@ -41,6 +41,24 @@ test("a wait with little patience survives a broken connection", async (t) => {
         return setTimeout(900, GRANT); // which is longer than the patience
     });
     assert.equal((await new Client({ urls, patience: 600 }).lock("a", { renew: false })).fence, 7);
+});
+
+test("after a request has used up its patience at a silent server, the next begins at another", async (t) => {
+    const [silent, ready] = [await mock(t, () => {}), await mock(t, () => [200, { item: "1" }])];
+    const client = new Client({ urls: [silent.urls, ready.urls], patience: 400 });
+    await assert.rejects(client.push("q", "x"), { code: "unavailable" });
+    assert.equal(await client.push("q", "x"), "1");
+});
+
+test("a watch fails only if it cannot read the lock", async (t) => {
+    const suspend = suspender(t);
+    const { urls } = await mock(t, ({ url, response }, count) => {
+        if (!url.includes("/events")) return [200, { state: "kept", holders: [], waiting: count }];
+        suspend(60_000);
+        response.destroy();
+    });
+    const states = new Client({ urls }).watch("a");
+    assert.deepEqual([(await states.next()).value.waiting, (await states.next()).value.waiting], [1, 3]);
 });
 
 test("a request has the caller's trace context, and a renewal has none", async (t) => {

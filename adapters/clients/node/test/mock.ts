@@ -38,7 +38,10 @@ export async function mock(
     };
     const server = createServer((request, response) => void serve(request, response));
     await once(server.listen(0, "127.0.0.1"), "listening");
-    t.after(() => server.close().closeAllConnections());
+    t.after(() => {
+        server.close();
+        server.closeAllConnections();
+    });
     return { urls: `127.0.0.1:${(server.address() as AddressInfo).port}`, seen, server };
 }
 

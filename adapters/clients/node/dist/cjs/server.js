@@ -51,8 +51,13 @@ class Server {
         return { answer, written: current.written, close };
     }
     #sendTo(url, { method, path, headers, body, background, needsNewConnection = false }) {
+        // With all these options, Node.js 20.5 would take them for a URL, and ignore the path.
+        const { protocol, hostname, port, auth } = (0, node_url_1.urlToHttpOptions)(url);
         const options = {
-            ...(0, node_url_1.urlToHttpOptions)(url),
+            protocol,
+            hostname,
+            port,
+            auth,
             agent: (0, pool_js_1.agentFor)(url, needsNewConnection),
             ca: this.#ca,
             method,

@@ -5,7 +5,9 @@ exports.leaderOf = leaderOf;
 exports.read = read;
 exports.follow = follow;
 // Reads and watches locks.
+const errors_js_1 = require("./errors.js");
 const names_js_1 = require("./names.js");
+const schedule_js_1 = require("./schedule.js");
 const time_js_1 = require("./time.js");
 /** A watch reads the lock again after this time, since its server may be cut off. */
 const WATCH_MS = 5000;
@@ -32,6 +34,13 @@ async function* follow(transport, name, viewOf, signal) {
             yield view;
         known = seen;
         const path = `events?lock=${encodeURIComponent((0, names_js_1.nameText)(name))}&since=${index}&wait=${(0, time_js_1.span)(WATCH_MS)}`;
-        await transport.send({ method: "GET", path, silence: WATCH_MS, signal });
+        try {
+            await transport.send({ method: "GET", path, silence: WATCH_MS, patience: schedule_js_1.TIMEOUT_MS.first, signal });
+        }
+        catch (error) {
+            // Silence is normal here, so only the next read can tell an outage.
+            if (!(0, errors_js_1.hasCode)(error, "unavailable"))
+                throw error;
+        }
     }
 }

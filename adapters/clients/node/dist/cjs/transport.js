@@ -24,7 +24,7 @@ class Transport {
     #closer = new AbortController();
     /** The checks that are under way. All waiting claims share them. */
     #checks = new Map();
-    /** The server that answered last. */
+    /** The server that answered last, unless it has failed since. */
     #preferred;
     /** The `Lock-Index` of the last answer, by which the servers refuse a late copy. */
     #index = "0";
@@ -79,8 +79,15 @@ class Transport {
             const pause = schedule.onFailure(outcome);
             if (pause > 0)
                 await (0, abort_js_1.within)(pause, [], options);
-            server = this.#servers[this.#servers.indexOf(server) + 1] ?? this.#servers[0];
+            server = this.#moveOnFrom(server);
         }
+    }
+    /** Returns the next server. Later requests avoid the failed one too, since this one may have no time left. */
+    #moveOnFrom(failed) {
+        const next = this.#servers[this.#servers.indexOf(failed) + 1] ?? this.#servers[0];
+        if (this.#preferred === failed)
+            this.#preferred = next;
+        return next;
     }
     #traced(request) {
         const traceparent = request.background ? undefined : this.#settings.traceparent();

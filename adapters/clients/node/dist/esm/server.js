@@ -41,8 +41,12 @@ export class Server {
         return { answer, written: current.written, close };
     }
     #sendTo(url, { method, path, headers, body, background, needsNewConnection = false }) {
+        const { protocol, hostname, port, auth } = urlToHttpOptions(url);
         const options = {
-            ...urlToHttpOptions(url),
+            protocol,
+            hostname,
+            port,
+            auth,
             agent: agentFor(url, needsNewConnection),
             ca: this.#ca,
             method,

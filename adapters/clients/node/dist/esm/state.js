@@ -1,4 +1,6 @@
+import { hasCode } from "./errors.js";
 import { lockPath, nameText } from "./names.js";
+import { TIMEOUT_MS } from "./schedule.js";
 import { span } from "./time.js";
 const WATCH_MS = 5000;
 export function stateOf({ state, holders, waiting }) {
@@ -23,6 +25,12 @@ export async function* follow(transport, name, viewOf, signal) {
             yield view;
         known = seen;
         const path = `events?lock=${encodeURIComponent(nameText(name))}&since=${index}&wait=${span(WATCH_MS)}`;
-        await transport.send({ method: "GET", path, silence: WATCH_MS, signal });
+        try {
+            await transport.send({ method: "GET", path, silence: WATCH_MS, patience: TIMEOUT_MS.first, signal });
+        }
+        catch (error) {
+            if (!hasCode(error, "unavailable"))
+                throw error;
+        }
     }
 }

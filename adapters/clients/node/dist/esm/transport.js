@@ -65,8 +65,14 @@ export class Transport {
             const pause = schedule.onFailure(outcome);
             if (pause > 0)
                 await within(pause, [], options);
-            server = this.#servers[this.#servers.indexOf(server) + 1] ?? this.#servers[0];
+            server = this.#moveOnFrom(server);
         }
+    }
+    #moveOnFrom(failed) {
+        const next = this.#servers[this.#servers.indexOf(failed) + 1] ?? this.#servers[0];
+        if (this.#preferred === failed)
+            this.#preferred = next;
+        return next;
     }
     #traced(request) {
         const traceparent = request.background ? undefined : this.#settings.traceparent();
