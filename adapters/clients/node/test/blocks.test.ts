@@ -7,10 +7,8 @@ import { Client, LockLost, NotAcquired } from "tenure";
 assert(process.env["TENURE_URLS"], "TENURE_URLS names the server of these tests");
 const client = new Client();
 
-async function ask(method: string, path: string) {
-    const answer = await fetch(`${client.urls[0]}v1/${path}`, { method });
-    assert.equal(answer.status, 200);
-    return (await answer.json()) as { state: string; items: { state: string; attempts: number }[] };
+function ask(method: "GET" | "POST", path: string) {
+    return client.request<{ state: string; items: { state: string; attempts: number }[] }>(method, path);
 }
 
 test("a block holds its lock, and gives it back however it ends", async () => {

@@ -67,10 +67,10 @@ class Transport {
             const outcome = await this.#try(server, request, index, schedule, options);
             if ((0, outcome_js_1.isFinal)(outcome))
                 return this.#finish(server, outcome);
+            failures.set(server, outcome);
             if (outcome.kind === "late" && this.#index !== index)
                 continue;
             this.log.write("debug", `${request.method} ${request.path} failed at ${server.origin}: ${outcome.message}`);
-            failures.set(server, outcome);
             if (this.#servers.every((each) => failures.get(each)?.kind === "rejected"))
                 throw this.#unavailable(failures);
             // A proxy that has lost one connection may have lost all.

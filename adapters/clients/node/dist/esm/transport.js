@@ -54,10 +54,10 @@ export class Transport {
             const outcome = await this.#try(server, request, index, schedule, options);
             if (isFinal(outcome))
                 return this.#finish(server, outcome);
+            failures.set(server, outcome);
             if (outcome.kind === "late" && this.#index !== index)
                 continue;
             this.log.write("debug", `${request.method} ${request.path} failed at ${server.origin}: ${outcome.message}`);
-            failures.set(server, outcome);
             if (this.#servers.every((each) => failures.get(each)?.kind === "rejected"))
                 throw this.#unavailable(failures);
             if (outcome.kind === "timeout")
