@@ -76,7 +76,7 @@ export interface components {
                     value: string | number;
                 } | string | number | boolean;
             };
-            /** @description A text that the grant writes on the first lock in the same step, such as a leader's address. Not with `any`, `limits` or `reentrant`. */
+            /** @description A text that the grant writes on the lock in the same step, such as a leader's address. Not with several locks, `limits` or `reentrant`. */
             value?: string;
         };
         TakeItemRequest: {
