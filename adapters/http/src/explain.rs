@@ -44,7 +44,7 @@ pub(crate) fn take_flag(head: &mut Parts) -> bool {
     Uri::from_parts(parts).map(|uri| head.uri = uri).is_ok() && explains
 }
 
-/// What to ask the node instead. Queries are not changed.
+/// What to ask the node instead. Queries and dry runs are not changed.
 pub(crate) fn instead_of(ask: Ask) -> Ask {
     match ask {
         Ask::Read(_)
@@ -52,7 +52,8 @@ pub(crate) fn instead_of(ask: Ask) -> Ask {
         | Ask::Watch(_)
         | Ask::Servers
         | Ask::Me
-        | Ask::Resume { .. } => ask,
+        | Ask::Resume { .. }
+        | Ask::Explain { .. } => ask,
         ask => Ask::Explain {
             ask: Box::new(ask),
             is_stale: false,

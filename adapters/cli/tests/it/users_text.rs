@@ -4,7 +4,8 @@ use crate::verbs::Service;
 use serde_json::Value;
 
 const ODD: &str = "a\u{202e}b\u{200b}c\u{1b}d\ne";
-const ESCAPED: &str = r"a\u202eb\u200bc";
+/// The escapes in any text, and those in the name of a lock.
+const ESCAPED: [&str; 2] = [r"a\u202eb\u200bc", r#""a\u{202e}b\u{200b}c""#];
 
 #[test]
 fn invisible_characters_are_escaped_for_people_and_exact_in_json() {
@@ -42,7 +43,10 @@ fn invisible_characters_are_escaped_for_people_and_exact_in_json() {
         &format!("revoke a --fence {fence} --reason ODD"),
     ] {
         let shown = run(line);
-        assert!(shown.contains(ESCAPED), "{line}: {shown}");
+        assert!(
+            ESCAPED.iter().any(|it| shown.contains(it)),
+            "{line}: {shown}"
+        );
         let is_raw = shown.contains(['\u{202e}', '\u{200b}', '\u{1b}']) || shown.contains("d\ne");
         assert!(!is_raw, "{line}: {shown}");
     }

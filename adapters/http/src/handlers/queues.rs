@@ -4,6 +4,7 @@ use crate::answers::ItemBody;
 use crate::context::{Context, decided, refused, respond, unexpected};
 use crate::cursor::Cursors;
 use crate::document::{documents, labelled, ok};
+use crate::explain;
 use crate::handlers::locks;
 use crate::params::{ClaimParams, requests};
 use crate::problem::{Answered, Problem, refuse_if};
@@ -261,6 +262,9 @@ async fn change_page(
     change: fn(Key, ItemId) -> Ask,
 ) -> Answered {
     let queue = query.queue.clone();
+    // A dry run checks the permission, also if no item matches.
+    let dry_run = explain::instead_of(change(queue.clone(), ItemId::new(0)));
+    context.read(dry_run).await?;
     let (page, mut slot) = match context.read(Query::Items(query).ask(false)).await? {
         Reply::Items { page, slot, .. } => (page, slot),
         reply => return Err(unexpected(reply)),

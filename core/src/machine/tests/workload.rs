@@ -186,6 +186,8 @@ impl Workload {
         let ticket = pick(&self.tickets, a).unwrap_or_default();
         let (grant_key, fence) = pick(&self.grants, a)
             .map_or((path(name), Fence::new(5)), |(_, key, fence)| (key, fence));
+        // A node refuses a claim with a value below this level.
+        let has_value = b % 7 == 3 && self.machine.level() >= Level::SENDER_TIME;
         match kind % 24 {
             22 => Operation::Detach { session },
             23 => Operation::Pass {
@@ -194,7 +196,7 @@ impl Workload {
             },
             21 => self.write(a, b, c),
             0..=6 => Operation::Acquire(Acquire {
-                parts: parts(a, c).with_value((b % 7 == 3).then(|| Bytes::from(vec![c; 3]))),
+                parts: parts(a, c).with_value(has_value.then(|| Bytes::from(vec![c; 3]))),
                 reentrant: b >> 6 != 0,
                 life: match (c >> 1) % 4 {
                     0 if b % 4 == 3 => Life::Fixed { ms: ttl_ms },

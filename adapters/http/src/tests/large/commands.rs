@@ -336,7 +336,7 @@ impl Sender<'_> {
             claim_of(parts.expect("it is a queue"), 0)
         };
         let pushed = self.ask("push", |n| push("small", &format!("n={n}u32")));
-        let item = |n: usize| match answer(&pushed[n]) {
+        let item_of = |reply: &Reply| match answer(reply) {
             Answer::Pushed { item, .. } => *item,
             other => panic!("no item: {other:?}"),
         };
@@ -346,11 +346,20 @@ impl Sender<'_> {
         });
         self.ask("retry", |n| Ask::RetryItem {
             queue: queue.clone(),
-            item: item(n),
+            item: item_of(&pushed[n]),
         });
         self.ask("drop", |n| Ask::DropItem {
             queue: queue.clone(),
-            item: item(n),
+            item: item_of(&pushed[n]),
+        });
+        let pushed = self.ask("push", |n| push("small", &format!("n={n}u32")));
+        let taken = self.ask("take", take);
+        self.ask("fail", |n| Ask::FailAttempt {
+            proof: proof(&taken[n]),
+        });
+        self.ask("drop failed", |n| Ask::DropFailedItem {
+            queue: queue.clone(),
+            item: item_of(&pushed[n]),
         });
         self.ask("push", |n| push("small", &format!("n={n}u32")));
         let taken = self.ask("take", take);
