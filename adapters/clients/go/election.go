@@ -69,9 +69,11 @@ func leaderOf(s State) *Leader {
 	if !s.Locked() {
 		return nil
 	}
-	leader := &Leader{Holder: s.Holders[0].Name, Fence: s.Holders[0].Fence}
-	if s.writer == leader.Fence {
-		leader.Value = s.Value
+	// Of several holders of a shared lock, the one that wrote the value leads.
+	for _, holder := range s.Holders {
+		if holder.Fence == s.writer {
+			return &Leader{Holder: holder.Name, Fence: holder.Fence, Value: s.Value}
+		}
 	}
-	return leader
+	return &Leader{Holder: s.Holders[0].Name, Fence: s.Holders[0].Fence}
 }

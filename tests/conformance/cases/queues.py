@@ -106,3 +106,12 @@ async def an_election_has_one_leader_that_others_observe(s: Scene) -> None:
     assert all(one != other for one, other in itertools.pairwise(seen))
     await s.rival()  # a leader that publishes nothing does not inherit a value
     assert (await eve.send("leader", name=s.name)).ok["leader"]["value"] is None
+
+
+@case
+async def of_shared_holders_the_writer_of_the_value_leads(s: Scene) -> None:
+    claim = f"POST /v1/locks/{s.name}"
+    await s.cluster.ask(claim, mode="shared", ttl="1h")
+    writer = await s.cluster.ask(claim, mode="shared", ttl="1h", value="bob:1")
+    leader = (await (await s.client()).send("leader", name=s.name)).ok["leader"]
+    assert leader == {"fence": str(writer["fence"]), "value": "bob:1"}

@@ -36,10 +36,12 @@ export function stateOf({ state, holders, waiting }: LockBody): LockState {
     return { state, holders: holders.map(({ holder, fence, mode }: HolderBody) => ({ holder, fence, mode })), waiting };
 }
 
-export function leaderOf({ holders: [first], written }: LockBody): Leader | undefined {
-    if (!first) return undefined;
-    const value = written?.fence === first.fence ? written.value : undefined;
-    return { fence: first.fence, holder: first.holder, value: value || undefined };
+/** Of several holders of a shared lock, the one that wrote the value leads, or else the first. */
+export function leaderOf({ holders, written }: LockBody): Leader | undefined {
+    const leader = holders.find(({ fence }) => fence === written?.fence) ?? holders[0];
+    if (!leader) return undefined;
+    const value = written?.fence === leader.fence ? written.value : undefined;
+    return { fence: leader.fence, holder: leader.holder, value: value || undefined };
 }
 
 export async function read(transport: Transport, name: Name, signal: AbortSignal | undefined) {

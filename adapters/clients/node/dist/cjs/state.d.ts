@@ -22,7 +22,8 @@ export interface Leader {
     value: string | undefined;
 }
 export declare function stateOf({ state, holders, waiting }: LockBody): LockState;
-export declare function leaderOf({ holders: [first], written }: LockBody): Leader | undefined;
+/** Of several holders of a shared lock, the one that wrote the value leads, or else the first. */
+export declare function leaderOf({ holders, written }: LockBody): Leader | undefined;
 export declare function read(transport: Transport, name: Name, signal: AbortSignal | undefined): Promise<import("./outcome.js").Answer<{
     lock: string;
     state: "free" | "kept" | "delayed" | "held";

@@ -14,11 +14,13 @@ const WATCH_MS = 5000;
 function stateOf({ state, holders, waiting }) {
     return { state, holders: holders.map(({ holder, fence, mode }) => ({ holder, fence, mode })), waiting };
 }
-function leaderOf({ holders: [first], written }) {
-    if (!first)
+/** Of several holders of a shared lock, the one that wrote the value leads, or else the first. */
+function leaderOf({ holders, written }) {
+    const leader = holders.find(({ fence }) => fence === written?.fence) ?? holders[0];
+    if (!leader)
         return undefined;
-    const value = written?.fence === first.fence ? written.value : undefined;
-    return { fence: first.fence, holder: first.holder, value: value || undefined };
+    const value = written?.fence === leader.fence ? written.value : undefined;
+    return { fence: leader.fence, holder: leader.holder, value: value || undefined };
 }
 async function read(transport, name, signal) {
     return transport.send({ method: "GET", path: (0, names_js_1.lockPath)(name), signal });

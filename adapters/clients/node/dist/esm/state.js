@@ -6,11 +6,12 @@ const WATCH_MS = 5000;
 export function stateOf({ state, holders, waiting }) {
     return { state, holders: holders.map(({ holder, fence, mode }) => ({ holder, fence, mode })), waiting };
 }
-export function leaderOf({ holders: [first], written }) {
-    if (!first)
+export function leaderOf({ holders, written }) {
+    const leader = holders.find(({ fence }) => fence === written?.fence) ?? holders[0];
+    if (!leader)
         return undefined;
-    const value = written?.fence === first.fence ? written.value : undefined;
-    return { fence: first.fence, holder: first.holder, value: value || undefined };
+    const value = written?.fence === leader.fence ? written.value : undefined;
+    return { fence: leader.fence, holder: leader.holder, value: value || undefined };
 }
 export async function read(transport, name, signal) {
     return transport.send({ method: "GET", path: lockPath(name), signal });

@@ -181,7 +181,10 @@ def leader_of(lock: LockBody) -> Leader | None:
     """What `leader` and `observe` show of a lock."""
     if not lock["holders"]:
         return None
-    holder, card = lock["holders"][0], lock.get("written")
+    # Of several holders of a shared lock, the one that wrote the value leads.
+    card = lock.get("written")
+    writers = (it for it in lock["holders"] if card and card.get("fence") == it["fence"])
+    holder = next(writers, lock["holders"][0])
     value = b""
     if card and card.get("fence") == holder["fence"]:
         value = content(card.get("value"), card.get("value_hex"))
