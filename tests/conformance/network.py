@@ -20,6 +20,11 @@ class _Connection:
     answer_to_kept: bytearray = field(default_factory=bytearray)
 
 
+def _write(sink: asyncio.StreamWriter, data: bytes) -> None:
+    if not sink.is_closing():
+        sink.write(data)
+
+
 class Network:
     """The ways from one client to the HTTP and the native port of each server.
 
@@ -34,6 +39,7 @@ class Network:
         self._listeners: list[asyncio.Server] = []
         self._connections: set[_Connection] = set()
         self._silent: set[int] = set()
+        self._answer_delay = 0.0
         self._effect: Callable[[], Awaitable[object]] | None = None
         self._is_withholding = False
         self._is_keeping = False
@@ -93,7 +99,10 @@ class Network:
                 self.last_used = connection.server
             else:
                 self.last_asked = connection.server
-            sink.write(data)
+            if is_answer and self._answer_delay:
+                asyncio.get_running_loop().call_later(self._answer_delay, _write, sink, data)
+            else:
+                sink.write(data)
 
     async def _look_for_effect(self) -> None:
         effect = self._effect
@@ -127,6 +136,10 @@ class Network:
     def silence(self, *servers: int) -> None:
         """Delivers nothing to or from these servers, not even the end of a connection."""
         self._silent.update(servers)
+
+    def delay_answers(self, seconds: float) -> None:
+        """Delivers all that the servers send so much later, also after `mend`."""
+        self._answer_delay = seconds
 
     def lose_connections(self) -> None:
         """Delivers nothing on the connections that are open. New ones work."""

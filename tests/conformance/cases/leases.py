@@ -37,6 +37,23 @@ async def renewals_go_around_a_silent_server(s: Scene) -> None:
 
 
 @timed
+async def renewals_keep_a_lock_when_answers_become_slow(s: Scene) -> None:
+    s.avoid_kills()
+    client, ttl_ms = await s.client(), s.short * 7 // 5
+    lock = await client.lock(s.name, ttl_ms)
+    if client.driver.name == "rust":
+        # It has one connection, which it leaves after a sixth of the ttl, or 2 s of silence.
+        client.network.delay_answers(min(ttl_ms / 10_000, 1))
+    else:
+        # The first attempt is answered in time, though after its timeout. A second would not be.
+        client.network.delay_answers(ttl_ms / 3500)
+    view = await s.sees(lambda view: not view["holders"] or view["holders"][0]["held_ms"] > ttl_ms)
+    assert await lock.is_held()
+    safe(view["holders"], "it is held after its end")
+    await lock.then("release")
+
+
+@timed
 async def several_locks_are_granted_renewed_and_released_together(s: Scene) -> None:
     names = [f"{s.name}/z", s.name, f"{s.name}/a, b&c"]  # the servers know the set by the second
     ann, bob = await s.client(), await s.client()

@@ -59,6 +59,20 @@ async def an_item_that_has_failed_cannot_be_done(s: Scene) -> None:
 
 
 @case
+async def a_fail_or_release_after_an_ending_changes_nothing(s: Scene) -> None:
+    client = await s.client()
+    await client.send("push", queue=s.name, data="x")
+    for ending, attempt in (("release", 1), ("fail", 1), ("done", 2)):
+        item = await client.take(s.name)
+        assert item.ok["attempt"] == attempt
+        await item.then(ending)
+        if client.driver.name != "rust":  # there the first call consumes the guard
+            await item.then("fail")
+            await item.then("release")
+    assert await s.is_empty()
+
+
+@case
 async def a_limit_counts_each_value(s: Scene) -> None:
     client, web = await s.client(), f'{s.name}="web"'
     admin = await s.client(api_key=s.cluster.admin_key)

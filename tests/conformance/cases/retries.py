@@ -115,6 +115,17 @@ async def a_push_and_a_done_whose_answers_are_lost_count_once(s: Scene) -> None:
     await done
 
 
+@timed
+async def a_silent_server_does_not_use_up_a_short_patience(s: Scene) -> None:
+    s.avoid_kills()
+    for wait_ms in (0, LONG):
+        client = await s.client(patience_ms=2000)  # the usual first timeout
+        await (await client.lock(s.name)).then("release")
+        client.network.silence(client.network.last_used)
+        lock = await client.lock(f"{s.name}/{wait_ms}", wait_ms=wait_ms)
+        await lock.then("release")
+
+
 @case
 async def a_request_without_servers_fails_after_the_patience(s: Scene) -> None:
     client = await s.client(patience_ms=1000)
