@@ -124,7 +124,8 @@ export class Lease {
     }
 
     async renew(options: Pick<Request, "signal" | "patience" | "background">): Promise<void> {
-        this.onRenewed(await this.send("", { method: "PATCH", timeout: this.terms.ttl / 6, ...options }));
+        const timeout = this.terms.ttl / 6;
+        this.onRenewed(await this.send("", { method: "PATCH", isRenewal: true, timeout, ...options }));
     }
 
     onRenewed({ body, sent }: Answer<RenewedBody>): void {

@@ -5,11 +5,12 @@ import { TenureError, Unavailable, refusal } from "./errors.js";
 import type { Log } from "./log.js";
 import type { Accepted, Answer, Attempt, Failure, Final, Outcome } from "./outcome.js";
 import { TIMEOUT, failureOf, isFinal, outcomeOf } from "./outcome.js";
+import { Overdue } from "./overdue.js";
 import { Schedule, TIMEOUT_MS } from "./schedule.js";
 import { type Exchange, type Outgoing, Server } from "./server.js";
 import type { Settings } from "./settings.js";
 import { now } from "./time.js";
-import { CHECK_MS, waitAt } from "./wait.js";
+import { checkInterval, waitAt } from "./wait.js";
 
 /** The servers remember an `Idempotency-Key` for a minute, and a request takes effect within 10 s. */
 const KEY_MS = 49_000;
@@ -37,6 +38,8 @@ export interface Request extends Accepted {
     key?: Key;
     /** The first timeout, if it is below the usual one. */
     timeout?: number;
+    /** An attempt that has timed out stays open until the next has timed out too. */
+    isRenewal?: boolean;
     /** For a claim: how long it may wait. Checks of the server then replace the timeout. */
     wait?: number;
     /** For other requests: how long a healthy server may be silent. It is added to the timeout. */
@@ -48,6 +51,13 @@ export interface Request extends Accepted {
     isCleanup?: boolean;
     /** The request keeps no process alive, and belongs to no trace. */
     background?: boolean;
+}
+
+/** What the attempts of one request share. */
+interface Progress {
+    schedule: Schedule;
+    options: WaitOptions;
+    overdue: Overdue;
 }
 
 /** Sends a request to one server after another, until one knows its outcome. */
@@ -92,8 +102,16 @@ export class Transport {
         for (const server of this.#servers) server.closeIdleConnections();
     }
 
-    async send<Body>(given: Request): Promise<Answer<Body>> {
-        const request = this.#traced(given);
+    async send<Body>(request: Request): Promise<Answer<Body>> {
+        const overdue = new Overdue();
+        try {
+            return this.#finish(await this.#repeat(this.#traced(request), overdue)) as Answer<Body>;
+        } finally {
+            overdue.close();
+        }
+    }
+
+    async #repeat(request: Request, overdue: Overdue): Promise<Final> {
         const options = this.#waitOptions(request);
         const schedule = this.#schedule(request);
         const failures = new Map<Server, Failure>();
@@ -103,8 +121,8 @@ export class Transport {
             const index = this.#index; // before the clock: one from after a long pause would let a late copy pass
             if (schedule.left <= 0) throw this.#unavailable(failures);
 
-            const outcome = await this.#try(server, request, index, schedule, options);
-            if (isFinal(outcome)) return this.#finish(server, outcome) as Answer<Body>;
+            const outcome = await this.#try(server, request, index, { schedule, options, overdue });
+            if (isFinal(outcome)) return outcome;
             failures.set(server, outcome);
             if (outcome.kind === "late" && this.#index !== index) continue;
 
@@ -114,7 +132,8 @@ export class Transport {
             // A proxy that has lost one connection may have lost all.
             if (outcome.kind === "timeout") server.closeIdleConnections();
             const pause = schedule.onFailure(outcome);
-            if (pause > 0) await within(pause, [], options);
+            const answer = pause > 0 ? await within(pause, overdue.answers, options) : undefined;
+            if (answer) return answer;
             server = this.#moveOnFrom(server);
         }
     }
@@ -138,29 +157,34 @@ export class Transport {
     #schedule({ patience = this.patience, timeout, wait = 0, silence = 0, key }: Request): Schedule {
         const deadline = Math.min(now() + wait + silence + patience, key?.expires ?? Infinity);
         return new Schedule({
-            timeout: this.#firstTimeout(timeout),
+            timeout: this.#firstTimeout(patience, timeout),
             patience,
             deadline,
             servers: this.#servers.length,
         });
     }
 
-    #firstTimeout(wanted = Infinity): number {
-        return Math.min(Math.max(Math.min(wanted, TIMEOUT_MS.first), 2 * this.#latency), TIMEOUT_MS.most);
+    #firstTimeout(patience: number, wanted = Infinity): number {
+        // A silent server must leave time for the next.
+        const share = this.#servers.length > 1 ? patience / 3 : Infinity;
+        return Math.min(Math.max(Math.min(wanted, share, TIMEOUT_MS.first), 2 * this.#latency), TIMEOUT_MS.most);
     }
 
-    /** Makes one attempt. Its connection is free or closed afterwards. */
-    async #try(server: Server, request: Request, index: string, schedule: Schedule, options: WaitOptions) {
+    /** Makes one attempt. Its connection is free or closed afterwards, unless it is overdue. */
+    async #try(server: Server, request: Request, index: string, { schedule, options, overdue }: Progress) {
         if (request.wait) {
             const send = (isNew: boolean) => this.#attempt(server, request, this.#index, isNew);
-            return waitAt({ send, check: () => this.#check(server) }, schedule, options);
+            return waitAt({ send, check: () => this.#check(server), patience: this.patience }, schedule, options);
         }
         const attempt = this.#attempt(server, request, index, false);
         const timeout = Math.min(schedule.timeout + (request.silence ?? 0), schedule.left);
+        let outcome: Outcome | undefined;
         try {
-            return (await within(timeout, [attempt.outcome], options)) ?? TIMEOUT;
+            outcome = (await within(timeout, [attempt.outcome, ...overdue.answers], options)) ?? TIMEOUT;
+            return outcome;
         } finally {
-            attempt.close();
+            if (outcome === TIMEOUT && request.isRenewal) overdue.keep(attempt);
+            else attempt.close();
         }
     }
 
@@ -188,7 +212,9 @@ export class Transport {
         });
         const outcome = exchange.answer.then((incoming): Outcome => {
             if (!request.wait && !request.silence) this.#latency = now() - sent;
-            return outcomeOf(incoming, sent, request);
+            const outcome = outcomeOf(incoming, sent, request);
+            if (isFinal(outcome)) this.#preferred = server;
+            return outcome;
         }, failureOf);
         return { outcome, written: exchange.written, close: () => exchange.close() };
     }
@@ -206,7 +232,7 @@ export class Transport {
     }
 
     async #check(server: Server): Promise<Failure | undefined> {
-        if (now() - server.healthyAt < CHECK_MS) return undefined;
+        if (now() - server.healthyAt < checkInterval(this.patience)) return undefined;
         const check = this.#checks.get(server) ?? this.#askIfReady(server).finally(() => this.#checks.delete(server));
         this.#checks.set(server, check);
         return check;
@@ -215,15 +241,14 @@ export class Transport {
     async #askIfReady(server: Server): Promise<Failure | undefined> {
         const exchange = this.#exchange(server, { method: "GET", path: "/readyz", headers: {}, background: true });
         const status = exchange.answer.then(({ status }) => status, failureOf);
-        const result = (await within(this.#firstTimeout(), [status], { background: true })) ?? TIMEOUT;
+        const result = (await within(this.#firstTimeout(this.patience), [status], { background: true })) ?? TIMEOUT;
         exchange.close();
         if (typeof result !== "number") return result;
         return result < 500 ? undefined : { kind: "failed", message: `it is not ready (status ${result})` };
     }
 
     /** Logs the warnings of an answer, and returns it or throws its error. */
-    #finish(server: Server, outcome: Final): Answer<unknown> {
-        this.#preferred = server;
+    #finish(outcome: Final): Answer<unknown> {
         const body = outcome.kind === "success" ? outcome.answer.body : outcome.problem;
         const { lock, warnings } = (body ?? {}) as { lock?: string; warnings?: string[] };
         for (const warning of warnings ?? []) this.log.warnOnce(warning, lock);

@@ -4,18 +4,23 @@ import { type Attempt, type Failure, type Outcome, TIMEOUT, isFinal } from "./ou
 import type { Schedule } from "./schedule.js";
 import { now } from "./time.js";
 
-/** After so much silence the client checks the server. */
-export const CHECK_MS = 2000;
+const CHECK_MS = { least: 50, most: 2000 };
 /** After this time a claim gets a new connection, since a proxy may have lost the old one. */
 const REPLACE_MS = { first: 5000, most: 20_000 };
 /** The time for the server to read the new request, before the old connection closes. */
 const OVERLAP_MS = 250;
+
+/** After so much silence the client checks the server. */
+export function checkInterval(patience: number): number {
+    return Math.max(CHECK_MS.least, Math.min(patience / 3, CHECK_MS.most));
+}
 
 /** What a waiting claim can do at one server. */
 export interface Target {
     send(needsNewConnection: boolean): Attempt;
     /** Resolves with a failure if the server is not ready. */
     check(): Promise<Failure | undefined>;
+    patience: number;
 }
 
 /** Keeps a claim open at one server, until that answers or fails its check. */
@@ -26,7 +31,7 @@ export async function waitAt(target: Target, schedule: Schedule, options: WaitOp
     try {
         while (schedule.left > 0) {
             // With little patience left, the check comes early enough to restore it.
-            const silence = Math.min(CHECK_MS, schedule.left / 2, replaceAt - now());
+            const silence = Math.min(checkInterval(target.patience), schedule.left / 2, replaceAt - now());
             const outcome =
                 (await within(silence, [attempt.outcome], options)) ??
                 (await within(schedule.left, [attempt.outcome, check(target, schedule)], options));

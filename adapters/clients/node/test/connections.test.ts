@@ -43,11 +43,47 @@ test("a wait with little patience survives a broken connection", async (t) => {
     assert.equal((await new Client({ urls, patience: 600 }).lock("a", { renew: false })).fence, 7);
 });
 
-test("after a request has used up its patience at a silent server, the next begins at another", async (t) => {
-    const [silent, ready] = [await mock(t, () => {}), await mock(t, () => [200, { item: "1" }])];
-    const client = new Client({ urls: [silent.urls, ready.urls], patience: 400 });
-    await assert.rejects(client.push("q", "x"), { code: "unavailable" });
+test("a silent server leaves enough of a short patience for the next", async (t) => {
+    const [silent, ready] = [await mock(t, () => {}), await mock(t, () => GRANT)];
+    const claim = (wait: number) =>
+        new Client({ urls: [silent.urls, ready.urls], patience: 1500 }).lock("a", { wait, renew: false });
+    await Promise.all([claim(0), claim(1)]);
+});
+
+test("a wait with little patience checks its server early, even if that has just answered", async (t) => {
+    const events = new EventEmitter();
+    const { urls } = await mock(t, async ({ url, method }) => {
+        if (url === "/readyz") events.emit("checked");
+        if (method === "POST" && url.endsWith("/a")) await once(events, "checked");
+        return GRANT;
+    });
+    const client = new Client({ urls, patience: 600 });
+    await client.push("q", "x");
+    await client.lock("a", { renew: false, signal: AbortSignal.timeout(1900) });
+});
+
+test("after a cancelled request has left a silent server, the next begins at another", async (t) => {
+    const cancel = new AbortController();
+    const silent = await mock(t, () => {});
+    const ready = await mock(t, (_, count) => (count === 1 ? cancel.abort() : [200, { item: "1" }]));
+    const client = new Client({ urls: [silent.urls, ready.urls], patience: 900 });
+    await assert.rejects(client.push("q", "x", { signal: cancel.signal }), { name: "AbortError" });
     assert.equal(await client.push("q", "x"), "1");
+    assert.equal(silent.seen.length, 1);
+});
+
+test("an attempt of a renewal stays open until the next has timed out too, and its answer counts", async (t) => {
+    const suspend = suspender(t);
+    const events = new EventEmitter();
+    const { urls, seen } = await mock(t, async (_, count) => {
+        events.emit(`request ${count}`);
+        if (count === 1) suspend(200); // so that the claim ends with a renewal
+        if (count === 3) await once(events, "request 4");
+        return count === 1 || count === 3 ? GRANT : undefined;
+    });
+    await new Client({ urls }).lock("a", { ttl: 500, renew: false, signal: AbortSignal.timeout(5000) });
+    assert.equal(seen.length, 4);
+    for (const { response } of [seen[1]!, seen[3]!]) if (!response.closed) await once(response, "close");
 });
 
 test("a watch fails only if it cannot read the lock", async (t) => {

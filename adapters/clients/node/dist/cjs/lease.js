@@ -101,7 +101,8 @@ class Lease {
         return this.signal.reason;
     }
     async renew(options) {
-        this.onRenewed(await this.send("", { method: "PATCH", timeout: this.terms.ttl / 6, ...options }));
+        const timeout = this.terms.ttl / 6;
+        this.onRenewed(await this.send("", { method: "PATCH", isRenewal: true, timeout, ...options }));
     }
     onRenewed({ body, sent }) {
         this.#sent = sent;

@@ -19,6 +19,8 @@ export interface Request extends Accepted {
     key?: Key;
     /** The first timeout, if it is below the usual one. */
     timeout?: number;
+    /** An attempt that has timed out stays open until the next has timed out too. */
+    isRenewal?: boolean;
     /** For a claim: how long it may wait. Checks of the server then replace the timeout. */
     wait?: number;
     /** For other requests: how long a healthy server may be silent. It is added to the timeout. */
@@ -42,5 +44,5 @@ export declare class Transport {
     /** Cancels all requests except cleanups, and refuses new ones. */
     close(): void;
     closeIdleConnections(): void;
-    send<Body>(given: Request): Promise<Answer<Body>>;
+    send<Body>(request: Request): Promise<Answer<Body>>;
 }

@@ -7,6 +7,7 @@ const node_crypto_1 = require("node:crypto");
 const abort_js_1 = require("./abort.js");
 const errors_js_1 = require("./errors.js");
 const outcome_js_1 = require("./outcome.js");
+const overdue_js_1 = require("./overdue.js");
 const schedule_js_1 = require("./schedule.js");
 const server_js_1 = require("./server.js");
 const time_js_1 = require("./time.js");
@@ -53,8 +54,16 @@ class Transport {
         for (const server of this.#servers)
             server.closeIdleConnections();
     }
-    async send(given) {
-        const request = this.#traced(given);
+    async send(request) {
+        const overdue = new overdue_js_1.Overdue();
+        try {
+            return this.#finish(await this.#repeat(this.#traced(request), overdue));
+        }
+        finally {
+            overdue.close();
+        }
+    }
+    async #repeat(request, overdue) {
         const options = this.#waitOptions(request);
         const schedule = this.#schedule(request);
         const failures = new Map();
@@ -64,9 +73,9 @@ class Transport {
             const index = this.#index; // before the clock: one from after a long pause would let a late copy pass
             if (schedule.left <= 0)
                 throw this.#unavailable(failures);
-            const outcome = await this.#try(server, request, index, schedule, options);
+            const outcome = await this.#try(server, request, index, { schedule, options, overdue });
             if ((0, outcome_js_1.isFinal)(outcome))
-                return this.#finish(server, outcome);
+                return outcome;
             failures.set(server, outcome);
             if (outcome.kind === "late" && this.#index !== index)
                 continue;
@@ -77,8 +86,9 @@ class Transport {
             if (outcome.kind === "timeout")
                 server.closeIdleConnections();
             const pause = schedule.onFailure(outcome);
-            if (pause > 0)
-                await (0, abort_js_1.within)(pause, [], options);
+            const answer = pause > 0 ? await (0, abort_js_1.within)(pause, overdue.answers, options) : undefined;
+            if (answer)
+                return answer;
             server = this.#moveOnFrom(server);
         }
     }
@@ -99,28 +109,35 @@ class Transport {
     #schedule({ patience = this.patience, timeout, wait = 0, silence = 0, key }) {
         const deadline = Math.min((0, time_js_1.now)() + wait + silence + patience, key?.expires ?? Infinity);
         return new schedule_js_1.Schedule({
-            timeout: this.#firstTimeout(timeout),
+            timeout: this.#firstTimeout(patience, timeout),
             patience,
             deadline,
             servers: this.#servers.length,
         });
     }
-    #firstTimeout(wanted = Infinity) {
-        return Math.min(Math.max(Math.min(wanted, schedule_js_1.TIMEOUT_MS.first), 2 * this.#latency), schedule_js_1.TIMEOUT_MS.most);
+    #firstTimeout(patience, wanted = Infinity) {
+        // A silent server must leave time for the next.
+        const share = this.#servers.length > 1 ? patience / 3 : Infinity;
+        return Math.min(Math.max(Math.min(wanted, share, schedule_js_1.TIMEOUT_MS.first), 2 * this.#latency), schedule_js_1.TIMEOUT_MS.most);
     }
-    /** Makes one attempt. Its connection is free or closed afterwards. */
-    async #try(server, request, index, schedule, options) {
+    /** Makes one attempt. Its connection is free or closed afterwards, unless it is overdue. */
+    async #try(server, request, index, { schedule, options, overdue }) {
         if (request.wait) {
             const send = (isNew) => this.#attempt(server, request, this.#index, isNew);
-            return (0, wait_js_1.waitAt)({ send, check: () => this.#check(server) }, schedule, options);
+            return (0, wait_js_1.waitAt)({ send, check: () => this.#check(server), patience: this.patience }, schedule, options);
         }
         const attempt = this.#attempt(server, request, index, false);
         const timeout = Math.min(schedule.timeout + (request.silence ?? 0), schedule.left);
+        let outcome;
         try {
-            return (await (0, abort_js_1.within)(timeout, [attempt.outcome], options)) ?? outcome_js_1.TIMEOUT;
+            outcome = (await (0, abort_js_1.within)(timeout, [attempt.outcome, ...overdue.answers], options)) ?? outcome_js_1.TIMEOUT;
+            return outcome;
         }
         finally {
-            attempt.close();
+            if (outcome === outcome_js_1.TIMEOUT && request.isRenewal)
+                overdue.keep(attempt);
+            else
+                attempt.close();
         }
     }
     #attempt(server, request, index, needsNewConnection) {
@@ -148,7 +165,10 @@ class Transport {
         const outcome = exchange.answer.then((incoming) => {
             if (!request.wait && !request.silence)
                 this.#latency = (0, time_js_1.now)() - sent;
-            return (0, outcome_js_1.outcomeOf)(incoming, sent, request);
+            const outcome = (0, outcome_js_1.outcomeOf)(incoming, sent, request);
+            if ((0, outcome_js_1.isFinal)(outcome))
+                this.#preferred = server;
+            return outcome;
         }, outcome_js_1.failureOf);
         return { outcome, written: exchange.written, close: () => exchange.close() };
     }
@@ -164,7 +184,7 @@ class Transport {
         return { ...exchange, answer };
     }
     async #check(server) {
-        if ((0, time_js_1.now)() - server.healthyAt < wait_js_1.CHECK_MS)
+        if ((0, time_js_1.now)() - server.healthyAt < (0, wait_js_1.checkInterval)(this.patience))
             return undefined;
         const check = this.#checks.get(server) ?? this.#askIfReady(server).finally(() => this.#checks.delete(server));
         this.#checks.set(server, check);
@@ -173,15 +193,14 @@ class Transport {
     async #askIfReady(server) {
         const exchange = this.#exchange(server, { method: "GET", path: "/readyz", headers: {}, background: true });
         const status = exchange.answer.then(({ status }) => status, outcome_js_1.failureOf);
-        const result = (await (0, abort_js_1.within)(this.#firstTimeout(), [status], { background: true })) ?? outcome_js_1.TIMEOUT;
+        const result = (await (0, abort_js_1.within)(this.#firstTimeout(this.patience), [status], { background: true })) ?? outcome_js_1.TIMEOUT;
         exchange.close();
         if (typeof result !== "number")
             return result;
         return result < 500 ? undefined : { kind: "failed", message: `it is not ready (status ${result})` };
     }
     /** Logs the warnings of an answer, and returns it or throws its error. */
-    #finish(server, outcome) {
-        this.#preferred = server;
+    #finish(outcome) {
         const body = outcome.kind === "success" ? outcome.answer.body : outcome.problem;
         const { lock, warnings } = (body ?? {});
         for (const warning of warnings ?? [])

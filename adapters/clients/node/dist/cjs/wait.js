@@ -1,17 +1,20 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.CHECK_MS = void 0;
+exports.checkInterval = checkInterval;
 exports.waitAt = waitAt;
 // The rules of docs/RETRIES.md that replace the timeout while a claim waits.
 const abort_js_1 = require("./abort.js");
 const outcome_js_1 = require("./outcome.js");
 const time_js_1 = require("./time.js");
-/** After so much silence the client checks the server. */
-exports.CHECK_MS = 2000;
+const CHECK_MS = { least: 50, most: 2000 };
 /** After this time a claim gets a new connection, since a proxy may have lost the old one. */
 const REPLACE_MS = { first: 5000, most: 20_000 };
 /** The time for the server to read the new request, before the old connection closes. */
 const OVERLAP_MS = 250;
+/** After so much silence the client checks the server. */
+function checkInterval(patience) {
+    return Math.max(CHECK_MS.least, Math.min(patience / 3, CHECK_MS.most));
+}
 /** Keeps a claim open at one server, until that answers or fails its check. */
 async function waitAt(target, schedule, options) {
     let attempt = target.send(false);
@@ -20,7 +23,7 @@ async function waitAt(target, schedule, options) {
     try {
         while (schedule.left > 0) {
             // With little patience left, the check comes early enough to restore it.
-            const silence = Math.min(exports.CHECK_MS, schedule.left / 2, replaceAt - (0, time_js_1.now)());
+            const silence = Math.min(checkInterval(target.patience), schedule.left / 2, replaceAt - (0, time_js_1.now)());
             const outcome = (await (0, abort_js_1.within)(silence, [attempt.outcome], options)) ??
                 (await (0, abort_js_1.within)(schedule.left, [attempt.outcome, check(target, schedule)], options));
             if (outcome)

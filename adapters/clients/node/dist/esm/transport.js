@@ -2,10 +2,11 @@ import { randomUUID } from "node:crypto";
 import { throwIfAborted, within } from "./abort.js";
 import { TenureError, Unavailable, refusal } from "./errors.js";
 import { TIMEOUT, failureOf, isFinal, outcomeOf } from "./outcome.js";
+import { Overdue } from "./overdue.js";
 import { Schedule, TIMEOUT_MS } from "./schedule.js";
 import { Server } from "./server.js";
 import { now } from "./time.js";
-import { CHECK_MS, waitAt } from "./wait.js";
+import { checkInterval, waitAt } from "./wait.js";
 const KEY_MS = 49_000;
 const NO_SERVER = "no server listens (set `urls` or TENURE_URLS, or run `tenure serve --dev`)";
 export function newKey(lifetime = KEY_MS) {
@@ -40,8 +41,16 @@ export class Transport {
         for (const server of this.#servers)
             server.closeIdleConnections();
     }
-    async send(given) {
-        const request = this.#traced(given);
+    async send(request) {
+        const overdue = new Overdue();
+        try {
+            return this.#finish(await this.#repeat(this.#traced(request), overdue));
+        }
+        finally {
+            overdue.close();
+        }
+    }
+    async #repeat(request, overdue) {
         const options = this.#waitOptions(request);
         const schedule = this.#schedule(request);
         const failures = new Map();
@@ -51,9 +60,9 @@ export class Transport {
             const index = this.#index;
             if (schedule.left <= 0)
                 throw this.#unavailable(failures);
-            const outcome = await this.#try(server, request, index, schedule, options);
+            const outcome = await this.#try(server, request, index, { schedule, options, overdue });
             if (isFinal(outcome))
-                return this.#finish(server, outcome);
+                return outcome;
             failures.set(server, outcome);
             if (outcome.kind === "late" && this.#index !== index)
                 continue;
@@ -63,8 +72,9 @@ export class Transport {
             if (outcome.kind === "timeout")
                 server.closeIdleConnections();
             const pause = schedule.onFailure(outcome);
-            if (pause > 0)
-                await within(pause, [], options);
+            const answer = pause > 0 ? await within(pause, overdue.answers, options) : undefined;
+            if (answer)
+                return answer;
             server = this.#moveOnFrom(server);
         }
     }
@@ -84,27 +94,33 @@ export class Transport {
     #schedule({ patience = this.patience, timeout, wait = 0, silence = 0, key }) {
         const deadline = Math.min(now() + wait + silence + patience, key?.expires ?? Infinity);
         return new Schedule({
-            timeout: this.#firstTimeout(timeout),
+            timeout: this.#firstTimeout(patience, timeout),
             patience,
             deadline,
             servers: this.#servers.length,
         });
     }
-    #firstTimeout(wanted = Infinity) {
-        return Math.min(Math.max(Math.min(wanted, TIMEOUT_MS.first), 2 * this.#latency), TIMEOUT_MS.most);
+    #firstTimeout(patience, wanted = Infinity) {
+        const share = this.#servers.length > 1 ? patience / 3 : Infinity;
+        return Math.min(Math.max(Math.min(wanted, share, TIMEOUT_MS.first), 2 * this.#latency), TIMEOUT_MS.most);
     }
-    async #try(server, request, index, schedule, options) {
+    async #try(server, request, index, { schedule, options, overdue }) {
         if (request.wait) {
             const send = (isNew) => this.#attempt(server, request, this.#index, isNew);
-            return waitAt({ send, check: () => this.#check(server) }, schedule, options);
+            return waitAt({ send, check: () => this.#check(server), patience: this.patience }, schedule, options);
         }
         const attempt = this.#attempt(server, request, index, false);
         const timeout = Math.min(schedule.timeout + (request.silence ?? 0), schedule.left);
+        let outcome;
         try {
-            return (await within(timeout, [attempt.outcome], options)) ?? TIMEOUT;
+            outcome = (await within(timeout, [attempt.outcome, ...overdue.answers], options)) ?? TIMEOUT;
+            return outcome;
         }
         finally {
-            attempt.close();
+            if (outcome === TIMEOUT && request.isRenewal)
+                overdue.keep(attempt);
+            else
+                attempt.close();
         }
     }
     #attempt(server, request, index, needsNewConnection) {
@@ -132,7 +148,10 @@ export class Transport {
         const outcome = exchange.answer.then((incoming) => {
             if (!request.wait && !request.silence)
                 this.#latency = now() - sent;
-            return outcomeOf(incoming, sent, request);
+            const outcome = outcomeOf(incoming, sent, request);
+            if (isFinal(outcome))
+                this.#preferred = server;
+            return outcome;
         }, failureOf);
         return { outcome, written: exchange.written, close: () => exchange.close() };
     }
@@ -147,7 +166,7 @@ export class Transport {
         return { ...exchange, answer };
     }
     async #check(server) {
-        if (now() - server.healthyAt < CHECK_MS)
+        if (now() - server.healthyAt < checkInterval(this.patience))
             return undefined;
         const check = this.#checks.get(server) ?? this.#askIfReady(server).finally(() => this.#checks.delete(server));
         this.#checks.set(server, check);
@@ -156,14 +175,13 @@ export class Transport {
     async #askIfReady(server) {
         const exchange = this.#exchange(server, { method: "GET", path: "/readyz", headers: {}, background: true });
         const status = exchange.answer.then(({ status }) => status, failureOf);
-        const result = (await within(this.#firstTimeout(), [status], { background: true })) ?? TIMEOUT;
+        const result = (await within(this.#firstTimeout(this.patience), [status], { background: true })) ?? TIMEOUT;
         exchange.close();
         if (typeof result !== "number")
             return result;
         return result < 500 ? undefined : { kind: "failed", message: `it is not ready (status ${result})` };
     }
-    #finish(server, outcome) {
-        this.#preferred = server;
+    #finish(outcome) {
         const body = outcome.kind === "success" ? outcome.answer.body : outcome.problem;
         const { lock, warnings } = (body ?? {});
         for (const warning of warnings ?? [])

@@ -1,16 +1,19 @@
 import { within } from "./abort.js";
 import { TIMEOUT, isFinal } from "./outcome.js";
 import { now } from "./time.js";
-export const CHECK_MS = 2000;
+const CHECK_MS = { least: 50, most: 2000 };
 const REPLACE_MS = { first: 5000, most: 20_000 };
 const OVERLAP_MS = 250;
+export function checkInterval(patience) {
+    return Math.max(CHECK_MS.least, Math.min(patience / 3, CHECK_MS.most));
+}
 export async function waitAt(target, schedule, options) {
     let attempt = target.send(false);
     let lifetime = REPLACE_MS.first;
     let replaceAt = now() + lifetime;
     try {
         while (schedule.left > 0) {
-            const silence = Math.min(CHECK_MS, schedule.left / 2, replaceAt - now());
+            const silence = Math.min(checkInterval(target.patience), schedule.left / 2, replaceAt - now());
             const outcome = (await within(silence, [attempt.outcome], options)) ??
                 (await within(schedule.left, [attempt.outcome, check(target, schedule)], options));
             if (outcome)
