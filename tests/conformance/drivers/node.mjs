@@ -100,10 +100,10 @@ const operations = {
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, block_ms ?? 0);
         return { at: monotonic(), held: find(handles, handle).lock.held };
     },
-    release: (request) => stopped(request).release(),
+    release: (request) => stopped(request).release({ confirm: true }),
     done: (request) => /** @type {Item} */ (stopped(request)).done(),
     fail: (request) => /** @type {Item} */ (stopped(request)).fail(),
-    resign: (request) => /** @type {Leadership} */ (stopped(request)).resign(),
+    resign: (request) => /** @type {Leadership} */ (stopped(request)).resign({ confirm: true }),
     proclaim: ({ handle, value }) => /** @type {Leadership} */ (find(handles, handle).lock).proclaim(value),
     async push(request) {
         return { item: await clientOf(request).push(request.queue, request.data, { channel: request.channel }) };

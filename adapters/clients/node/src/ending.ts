@@ -13,7 +13,7 @@ export class Ending {
     readonly #lease: Lease;
     /** The last call, and the key of its requests. */
     #last: { verb: Verb; key: Key } | undefined;
-    #succeeded: Verb | undefined;
+    #hasSucceeded = false;
     /** Calls run one after the other, so that each knows the outcome of the earlier ones. */
     #pending: { verb: Verb; result: Promise<void> } | undefined;
     /** The `Lock` objects that share the lease by re-entry, and have not been released. */
@@ -25,7 +25,7 @@ export class Ending {
 
     /** The call with which the program has ended the lease, or tried to. */
     get verb(): Verb | undefined {
-        return this.#succeeded ?? this.#pending?.verb ?? this.#last?.verb;
+        return this.#pending?.verb ?? this.#last?.verb;
     }
 
     async end(verb: Verb): Promise<void> {
@@ -40,14 +40,13 @@ export class Ending {
 
     async #end(verb: Verb): Promise<void> {
         const lease = this.#lease;
-        // `done` and `fail` release the lock, too.
-        if (this.#succeeded && (verb === this.#succeeded || verb === "release")) return;
-        const earlier = this.#succeeded ?? (verb === "done" ? this.#last?.verb : undefined);
-        if (earlier && earlier !== verb)
-            throw new TenureError("not-held", `${verb}() is not possible after ${earlier}(): the attempt has ended`);
+        const earlier = this.#last?.verb;
+        if (verb === "done" && earlier && earlier !== verb)
+            throw new TenureError("not-held", `done() is not possible after ${earlier}(): the attempt has ended`);
+        if (this.#hasSucceeded) return; // so `fail` and `release` can be in a `finally`
         lease.holds();
         lease.stop();
-        if (lease.signal.aborted) {
+        if (lease.signal.aborted && !(verb === "release" && lease.isIntact)) {
             await waitForCleanup(this.#abandon());
             if (verb === "done") throw lease.signal.reason;
             return;
@@ -56,7 +55,7 @@ export class Ending {
         const key = last?.verb === verb && now() < last.key.expires ? last.key : newKey();
         this.#last = { verb, key };
         await (verb === "release" ? this.#release(key, last === undefined) : this.#report(verb, key));
-        this.#succeeded = verb;
+        this.#hasSucceeded = true;
     }
 
     async #release(key: Key, isFirstCall: boolean): Promise<void> {

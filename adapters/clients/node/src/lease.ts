@@ -35,6 +35,7 @@ export class Lease {
     #length: number;
     #isRevoked = false;
     #isRenewing = false;
+    #isClosed = false;
     #timer: NodeJS.Timeout | undefined;
     #registrations: (() => void)[] = [];
 
@@ -64,6 +65,11 @@ export class Lease {
         return this.#isRevoked;
     }
 
+    /** It counts as lost only because its client was closed. */
+    get isIntact(): boolean {
+        return this.#isClosed && this.untilLoss > 0;
+    }
+
     /** The time until another client may get the lock. */
     get left(): number {
         return this.#sent + this.#length * TRUSTED - now();
@@ -91,7 +97,7 @@ export class Lease {
         closed.throwIfAborted();
         if (this.#length === Infinity) return;
         this.#registrations = [onResume(() => this.#tick())];
-        if (this.terms.renews) this.#registrations.push(onAbort(closed, () => this.lose("its client was closed")));
+        if (this.terms.renews) this.#registrations.push(onAbort(closed, () => this.#onClosed()));
         this.#tick();
     }
 
@@ -132,6 +138,11 @@ export class Lease {
         this.#sent = sent;
         this.#length = Math.min(body.ttl_ms, body.revoked_ms ?? Infinity);
         this.#isRevoked ||= typeof body.revoked_ms === "number";
+    }
+
+    #onClosed(): void {
+        this.#isClosed = true;
+        this.lose("its client was closed");
     }
 
     /** Does what is due, and sets the timer for the next renewal or the loss. */

@@ -3,6 +3,7 @@ import { Ending, type Verb } from "./ending.js";
 import { LockLost, hasCode } from "./errors.js";
 import type { Lease } from "./lease.js";
 import type { ItemBody, WriteOnLockRequest } from "./openapi.js";
+import type { ReleaseOptions } from "./options.js";
 import { newKey } from "./transport.js";
 
 /**
@@ -69,9 +70,21 @@ export class Lock implements AsyncDisposable {
         if (!this.held) throw new LockLost(`the lock ${this.name} was released`);
     }
 
-    /** Stops the renewals, and releases the lock. After an `Unavailable` it can be called again. */
-    async release(): Promise<void> {
-        await this.end("release");
+    /** With `confirm`, it rejects with an `Unavailable` if no server answers. */
+    release(options: ReleaseOptions | undefined): Promise<void>;
+    /**
+     * Stops the renewals, and releases the lock. If no server answers, it logs a warning, and the lock ends with
+     * its ttl; for a static lock it rejects. A later call sends the release again.
+     */
+    release(): Promise<void>; // the last overload is the type of `release` as a callback
+    async release(options?: ReleaseOptions): Promise<void> {
+        const confirm = options?.confirm ?? this.#lease.left === Infinity;
+        try {
+            await this.end("release");
+        } catch (error) {
+            if (confirm || !hasCode(error, "unavailable")) throw error;
+            this.#warnOfFailedEnd(error);
+        }
     }
 
     /** Calls `work`, and then gives the lock back. Rejects with a `LockLost` if it was lost meanwhile. */
@@ -114,19 +127,12 @@ export class Lock implements AsyncDisposable {
     /** Ends a block, which is known to have succeeded or not. A call that the block has made itself counts. */
     async #leave(hasSucceeded: boolean): Promise<void> {
         const verb = this.#ending.verb ?? (this.#lease.grant.item ? (hasSucceeded ? "done" : "fail") : "release");
-        try {
-            await this.end(verb);
-        } catch (error) {
-            // The work was done under the lock, and the lock ends with its ttl.
-            const isHarmless = verb === "release" && hasCode(error, "unavailable") && this.#lease.left < Infinity;
-            if (!isHarmless) throw error;
-            this.#warnOfFailedEnd(error);
-        }
+        await (verb === "release" ? this.release() : this.end(verb));
     }
 
     #warnOfFailedEnd(error: unknown): void {
         if (hasCode(error, "lost")) return;
-        this.#lease.log.write("warn", `the lock ${this.name} may not be released: ${(error as Error).message}`);
+        this.#lease.log.write("warn", `the release of ${this.name} is not confirmed: ${(error as Error).message}`);
     }
 }
 
@@ -199,8 +205,11 @@ export class Leadership extends Lock {
         }
     }
 
-    /** Gives up the lead. */
-    async resign(): Promise<void> {
-        await this.release();
+    /** With `confirm`, it rejects with an `Unavailable` if no server answers. */
+    resign(options: ReleaseOptions | undefined): Promise<void>;
+    /** Gives up the lead, as `release` does. */
+    resign(): Promise<void>;
+    async resign(options?: ReleaseOptions): Promise<void> {
+        await this.release(options);
     }
 }

@@ -30,21 +30,42 @@ test("a repeated call has the same key until that is too old, and then `done` ma
     assert.equal(keys().size, 2);
 });
 
+test("a release that no server answers only warns, unless the lock is static, and is sent again", async (t) => {
+    const { client, server, logger, ends } = await scene(t);
+    const [lock, fixed] = [await client.lock("a"), await client.lock("a", { ttl: "none" })];
+    const answer = server.reply;
+    server.reply = [200, {}];
+    const lead = await client.campaign("a", "value");
+    server.reply = answer;
+    await Promise.all([
+        Promise.resolve(7).then(lock.release.bind(lock)),
+        Promise.resolve(null).then(lead.resign.bind(lead)),
+        assert.rejects(lead.resign({ confirm: true }), Unavailable),
+        assert.rejects(fixed.release(), Unavailable),
+    ]);
+    assert.equal(logger.warnings.filter((text) => text.includes("is not confirmed")).length, 2);
+    server.reply = [200, {}];
+    const before = ends().length;
+    await lock.release();
+    assert(ends().length > before);
+});
+
 test("a release that finds its own earlier effect is no loss", async (t) => {
     const { client, server } = await scene(t);
     const lock = await client.lock("a");
-    await assert.rejects(lock.release(), Unavailable);
+    await assert.rejects(lock.release({ confirm: true }), Unavailable);
     server.reply = [200, { already: true }];
     await lock.release();
     assert(!lock.signal.aborted);
 });
 
-test("a call never reports another's outcome, but a block accepts the call that it made", async (t) => {
+test("after an ending `fail` and `release` do nothing, and `done` never reports another's outcome", async (t) => {
     const { client, server, ends } = await scene(t);
     server.reply = [200, {}];
     const item = await client.take("q");
-    await Promise.all([item.done(), item.done(), assert.rejects(item.fail(), /not possible after done/)]);
+    await Promise.all([item.done(), item.done(), item.fail()]);
     await item.release();
+    await item.done();
     await client.withItem("q", async (second) => {
         await second.fail();
         await assert.rejects(second.done(), /not possible after fail/);
@@ -69,7 +90,7 @@ test("a block fails for an outage at its end only if its lock or item would stay
         ),
     ]);
     assert.equal(result, 5);
-    assert.match(logger.warnings.join(), /the lock a may not be released/);
+    assert.match(logger.warnings.join(), /the release of a is not confirmed/);
     assert.match(logger.details.join(), /DELETE locks\/a failed at .*no-quorum/);
 });
 
@@ -81,4 +102,17 @@ test("a lost lock with a delay is not released", async (t) => {
         LockLost,
     );
     assert.deepEqual(ends(), []);
+});
+
+test("after `close`, a lock with a delay is released while its lease lasts", async (t) => {
+    const suspend = suspender(t);
+    const { client, server, ends } = await scene(t);
+    const [early, late] = [await client.lock("a", { lockDelay: "5s" }), await client.lock("a", { lockDelay: "5s" })];
+    server.reply = [200, {}];
+    await client.close();
+    await early.release();
+    assert.equal(ends().length, 1);
+    suspend(30_000);
+    await late.release();
+    assert.equal(ends().length, 1);
 });

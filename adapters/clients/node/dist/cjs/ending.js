@@ -11,7 +11,7 @@ class Ending {
     #lease;
     /** The last call, and the key of its requests. */
     #last;
-    #succeeded;
+    #hasSucceeded = false;
     /** Calls run one after the other, so that each knows the outcome of the earlier ones. */
     #pending;
     /** The `Lock` objects that share the lease by re-entry, and have not been released. */
@@ -21,7 +21,7 @@ class Ending {
     }
     /** The call with which the program has ended the lease, or tried to. */
     get verb() {
-        return this.#succeeded ?? this.#pending?.verb ?? this.#last?.verb;
+        return this.#pending?.verb ?? this.#last?.verb;
     }
     async end(verb) {
         while (this.#pending) {
@@ -35,15 +35,14 @@ class Ending {
     }
     async #end(verb) {
         const lease = this.#lease;
-        // `done` and `fail` release the lock, too.
-        if (this.#succeeded && (verb === this.#succeeded || verb === "release"))
-            return;
-        const earlier = this.#succeeded ?? (verb === "done" ? this.#last?.verb : undefined);
-        if (earlier && earlier !== verb)
-            throw new errors_js_1.TenureError("not-held", `${verb}() is not possible after ${earlier}(): the attempt has ended`);
+        const earlier = this.#last?.verb;
+        if (verb === "done" && earlier && earlier !== verb)
+            throw new errors_js_1.TenureError("not-held", `done() is not possible after ${earlier}(): the attempt has ended`);
+        if (this.#hasSucceeded)
+            return; // so `fail` and `release` can be in a `finally`
         lease.holds();
         lease.stop();
-        if (lease.signal.aborted) {
+        if (lease.signal.aborted && !(verb === "release" && lease.isIntact)) {
             await (0, abort_js_1.waitForCleanup)(this.#abandon());
             if (verb === "done")
                 throw lease.signal.reason;
@@ -53,7 +52,7 @@ class Ending {
         const key = last?.verb === verb && (0, time_js_1.now)() < last.key.expires ? last.key : (0, transport_js_1.newKey)();
         this.#last = { verb, key };
         await (verb === "release" ? this.#release(key, last === undefined) : this.#report(verb, key));
-        this.#succeeded = verb;
+        this.#hasSucceeded = true;
     }
     async #release(key, isFirstCall) {
         const lease = this.#lease;

@@ -22,6 +22,8 @@ export declare class Lease {
     /** Aborts at the loss. */
     get signal(): AbortSignal;
     get isRevoked(): boolean;
+    /** It counts as lost only because its client was closed. */
+    get isIntact(): boolean;
     /** The time until another client may get the lock. */
     get left(): number;
     get untilLoss(): number;

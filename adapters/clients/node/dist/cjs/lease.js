@@ -22,6 +22,7 @@ class Lease {
     #length;
     #isRevoked = false;
     #isRenewing = false;
+    #isClosed = false;
     #timer;
     #registrations = [];
     /** `sent` is when the client first sent the claim. */
@@ -44,6 +45,10 @@ class Lease {
     }
     get isRevoked() {
         return this.#isRevoked;
+    }
+    /** It counts as lost only because its client was closed. */
+    get isIntact() {
+        return this.#isClosed && this.untilLoss > 0;
     }
     /** The time until another client may get the lock. */
     get left() {
@@ -70,7 +75,7 @@ class Lease {
             return;
         this.#registrations = [(0, time_js_1.onResume)(() => this.#tick())];
         if (this.terms.renews)
-            this.#registrations.push((0, abort_js_1.onAbort)(closed, () => this.lose("its client was closed")));
+            this.#registrations.push((0, abort_js_1.onAbort)(closed, () => this.#onClosed()));
         this.#tick();
     }
     /** Ends the renewals. */
@@ -108,6 +113,10 @@ class Lease {
         this.#sent = sent;
         this.#length = Math.min(body.ttl_ms, body.revoked_ms ?? Infinity);
         this.#isRevoked ||= typeof body.revoked_ms === "number";
+    }
+    #onClosed() {
+        this.#isClosed = true;
+        this.lose("its client was closed");
     }
     /** Does what is due, and sets the timer for the next renewal or the loss. */
     #tick() {

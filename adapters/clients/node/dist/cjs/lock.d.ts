@@ -1,3 +1,4 @@
+import type { ReleaseOptions } from "./options.js";
 /** A lock that this program holds. While the client renews it, it keeps the process alive. */
 export declare class Lock implements AsyncDisposable {
     #private;
@@ -15,7 +16,12 @@ export declare class Lock implements AsyncDisposable {
     get revoked(): boolean;
     /** Throws a `LockLost` unless the lock is held. */
     check(): void;
-    /** Stops the renewals, and releases the lock. After an `Unavailable` it can be called again. */
+    /** With `confirm`, it rejects with an `Unavailable` if no server answers. */
+    release(options: ReleaseOptions | undefined): Promise<void>;
+    /**
+     * Stops the renewals, and releases the lock. If no server answers, it logs a warning, and the lock ends with
+     * its ttl; for a static lock it rejects. A later call sends the release again.
+     */
     release(): Promise<void>;
     /** Calls `work`, and then gives the lock back. Rejects with a `LockLost` if it was lost meanwhile. */
     run<T>(work: (lock: this) => T | PromiseLike<T>): Promise<T>;
@@ -48,6 +54,8 @@ export declare class Leadership extends Lock {
     proclaim(value: string, { signal }?: {
         signal?: AbortSignal;
     }): Promise<void>;
-    /** Gives up the lead. */
+    /** With `confirm`, it rejects with an `Unavailable` if no server answers. */
+    resign(options: ReleaseOptions | undefined): Promise<void>;
+    /** Gives up the lead, as `release` does. */
     resign(): Promise<void>;
 }

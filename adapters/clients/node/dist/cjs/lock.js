@@ -62,9 +62,16 @@ class Lock {
         if (!this.held)
             throw new errors_js_1.LockLost(`the lock ${this.name} was released`);
     }
-    /** Stops the renewals, and releases the lock. After an `Unavailable` it can be called again. */
-    async release() {
-        await this.end("release");
+    async release(options) {
+        const confirm = options?.confirm ?? this.#lease.left === Infinity;
+        try {
+            await this.end("release");
+        }
+        catch (error) {
+            if (confirm || !(0, errors_js_1.hasCode)(error, "unavailable"))
+                throw error;
+            this.#warnOfFailedEnd(error);
+        }
     }
     /** Calls `work`, and then gives the lock back. Rejects with a `LockLost` if it was lost meanwhile. */
     async run(work) {
@@ -105,21 +112,12 @@ class Lock {
     /** Ends a block, which is known to have succeeded or not. A call that the block has made itself counts. */
     async #leave(hasSucceeded) {
         const verb = this.#ending.verb ?? (this.#lease.grant.item ? (hasSucceeded ? "done" : "fail") : "release");
-        try {
-            await this.end(verb);
-        }
-        catch (error) {
-            // The work was done under the lock, and the lock ends with its ttl.
-            const isHarmless = verb === "release" && (0, errors_js_1.hasCode)(error, "unavailable") && this.#lease.left < Infinity;
-            if (!isHarmless)
-                throw error;
-            this.#warnOfFailedEnd(error);
-        }
+        await (verb === "release" ? this.release() : this.end(verb));
     }
     #warnOfFailedEnd(error) {
         if ((0, errors_js_1.hasCode)(error, "lost"))
             return;
-        this.#lease.log.write("warn", `the lock ${this.name} may not be released: ${error.message}`);
+        this.#lease.log.write("warn", `the release of ${this.name} is not confirmed: ${error.message}`);
     }
 }
 exports.Lock = Lock;
@@ -182,9 +180,8 @@ class Leadership extends Lock {
             throw this.#lease.explain(error);
         }
     }
-    /** Gives up the lead. */
-    async resign() {
-        await this.release();
+    async resign(options) {
+        await this.release(options);
     }
 }
 exports.Leadership = Leadership;

@@ -29,6 +29,10 @@ export interface LimitsOptions extends ClaimOptions, Pick<api.AcquireLocksReques
 }
 export interface AdoptOptions extends Cancellable, Pick<ClaimOptions, "renew"> {
 }
+export interface ReleaseOptions {
+    /** Rejects with an `Unavailable` if no server answers. Default: only for a static lock, which has no ttl. */
+    confirm?: boolean;
+}
 export interface TakeOptions extends ClaimOptions, Pick<api.TakeItemRequest, "order"> {
     /** Only items of channels that match this selector, or that have these pairs. */
     selector?: Pairs;

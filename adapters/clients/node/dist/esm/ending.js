@@ -5,14 +5,14 @@ import { newKey } from "./transport.js";
 export class Ending {
     #lease;
     #last;
-    #succeeded;
+    #hasSucceeded = false;
     #pending;
     entries = 0;
     constructor(lease) {
         this.#lease = lease;
     }
     get verb() {
-        return this.#succeeded ?? this.#pending?.verb ?? this.#last?.verb;
+        return this.#pending?.verb ?? this.#last?.verb;
     }
     async end(verb) {
         while (this.#pending) {
@@ -26,14 +26,14 @@ export class Ending {
     }
     async #end(verb) {
         const lease = this.#lease;
-        if (this.#succeeded && (verb === this.#succeeded || verb === "release"))
+        const earlier = this.#last?.verb;
+        if (verb === "done" && earlier && earlier !== verb)
+            throw new TenureError("not-held", `done() is not possible after ${earlier}(): the attempt has ended`);
+        if (this.#hasSucceeded)
             return;
-        const earlier = this.#succeeded ?? (verb === "done" ? this.#last?.verb : undefined);
-        if (earlier && earlier !== verb)
-            throw new TenureError("not-held", `${verb}() is not possible after ${earlier}(): the attempt has ended`);
         lease.holds();
         lease.stop();
-        if (lease.signal.aborted) {
+        if (lease.signal.aborted && !(verb === "release" && lease.isIntact)) {
             await waitForCleanup(this.#abandon());
             if (verb === "done")
                 throw lease.signal.reason;
@@ -43,7 +43,7 @@ export class Ending {
         const key = last?.verb === verb && now() < last.key.expires ? last.key : newKey();
         this.#last = { verb, key };
         await (verb === "release" ? this.#release(key, last === undefined) : this.#report(verb, key));
-        this.#succeeded = verb;
+        this.#hasSucceeded = true;
     }
     async #release(key, isFirstCall) {
         const lease = this.#lease;

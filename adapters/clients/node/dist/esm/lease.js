@@ -14,6 +14,7 @@ export class Lease {
     #length;
     #isRevoked = false;
     #isRenewing = false;
+    #isClosed = false;
     #timer;
     #registrations = [];
     constructor(transport, grant, terms, sent) {
@@ -34,6 +35,9 @@ export class Lease {
     }
     get isRevoked() {
         return this.#isRevoked;
+    }
+    get isIntact() {
+        return this.#isClosed && this.untilLoss > 0;
     }
     get left() {
         return this.#sent + this.#length * TRUSTED - now();
@@ -57,7 +61,7 @@ export class Lease {
             return;
         this.#registrations = [onResume(() => this.#tick())];
         if (this.terms.renews)
-            this.#registrations.push(onAbort(closed, () => this.lose("its client was closed")));
+            this.#registrations.push(onAbort(closed, () => this.#onClosed()));
         this.#tick();
     }
     stop() {
@@ -92,6 +96,10 @@ export class Lease {
         this.#sent = sent;
         this.#length = Math.min(body.ttl_ms, body.revoked_ms ?? Infinity);
         this.#isRevoked ||= typeof body.revoked_ms === "number";
+    }
+    #onClosed() {
+        this.#isClosed = true;
+        this.lose("its client was closed");
     }
     #tick() {
         clearTimeout(this.#timer);

@@ -45,8 +45,16 @@ export class Lock {
         if (!this.held)
             throw new LockLost(`the lock ${this.name} was released`);
     }
-    async release() {
-        await this.end("release");
+    async release(options) {
+        const confirm = options?.confirm ?? this.#lease.left === Infinity;
+        try {
+            await this.end("release");
+        }
+        catch (error) {
+            if (confirm || !hasCode(error, "unavailable"))
+                throw error;
+            this.#warnOfFailedEnd(error);
+        }
     }
     async run(work) {
         forgotten.unregister(this);
@@ -82,20 +90,12 @@ export class Lock {
     }
     async #leave(hasSucceeded) {
         const verb = this.#ending.verb ?? (this.#lease.grant.item ? (hasSucceeded ? "done" : "fail") : "release");
-        try {
-            await this.end(verb);
-        }
-        catch (error) {
-            const isHarmless = verb === "release" && hasCode(error, "unavailable") && this.#lease.left < Infinity;
-            if (!isHarmless)
-                throw error;
-            this.#warnOfFailedEnd(error);
-        }
+        await (verb === "release" ? this.release() : this.end(verb));
     }
     #warnOfFailedEnd(error) {
         if (hasCode(error, "lost"))
             return;
-        this.#lease.log.write("warn", `the lock ${this.name} may not be released: ${error.message}`);
+        this.#lease.log.write("warn", `the release of ${this.name} is not confirmed: ${error.message}`);
     }
 }
 export class Item extends Lock {
@@ -143,7 +143,7 @@ export class Leadership extends Lock {
             throw this.#lease.explain(error);
         }
     }
-    async resign() {
-        await this.release();
+    async resign(options) {
+        await this.release(options);
     }
 }
