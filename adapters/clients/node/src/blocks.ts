@@ -3,6 +3,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate } from "node:timers/promises";
 import { TenureError } from "./errors.js";
 import type { Lock } from "./lock.js";
+import type { Log } from "./log.js";
 
 /** What a claim for named locks asks for. */
 export interface Wanted {
@@ -15,13 +16,16 @@ export interface Wanted {
     limits: string | undefined;
 }
 
-export interface Block {
+interface Block {
+    /** The name of the function that awaits its work. No other block has it. */
+    frame: string;
     /** It is removed when the block ends, because work that the block started keeps the context. */
     lock: Lock | undefined;
     wanted: Wanted | undefined;
 }
 
 const context = new AsyncLocalStorage<Block[]>();
+let blockCount = 0;
 
 function openBlocks(): Block[] {
     return context.getStore()?.filter(({ lock }) => lock) ?? [];
@@ -32,18 +36,44 @@ export function currentLock(): Lock | undefined {
     return openBlocks().at(-1)?.lock;
 }
 
-export async function runBlock<T>(block: Block, work: () => T | PromiseLike<T>): Promise<T> {
-    try {
-        return await context.run([...openBlocks(), block], work);
-    } finally {
-        block.lock = undefined;
-    }
+export function runBlock<T>(lock: Lock, wanted: Wanted | undefined, work: () => T | PromiseLike<T>): Promise<T> {
+    const block: Block = { frame: `tenureBlock${++blockCount}`, lock, wanted };
+    const run = async () => {
+        try {
+            return await context.run([...openBlocks(), block], work);
+        } finally {
+            block.lock = undefined;
+        }
+    };
+    return Object.defineProperty(run, "name", { value: block.frame })();
+}
+
+/** The names of the async functions that await the caller, as far as V8's async stack trace shows them. */
+function awaitingFrames(): string[] {
+    const saved = {
+        stackTraceLimit: Error.stackTraceLimit,
+        prepareStackTrace: Reflect.get(Error, "prepareStackTrace"),
+    };
+    const prepareStackTrace = (_: Error, sites: NodeJS.CallSite[]) => sites.map((site) => site.getFunctionName());
+    // Unlike an assignment, `Reflect.set` does not throw if `Error` is frozen.
+    const configure = (settings: object) =>
+        Object.entries(settings).map(([key, value]) => Reflect.set(Error, key, value));
+    configure({ stackTraceLimit: Infinity, prepareStackTrace });
+    const frames: unknown = new Error().stack;
+    configure(saved);
+    return Array.isArray(frames) ? (frames as string[]) : [];
+}
+
+interface OwnLock {
+    frame: string;
+    lock: Lock;
+    has: Wanted;
 }
 
 /** The caller's locks in the same scope. */
-function ownLocks({ scope }: Wanted): { lock: Lock; has: Wanted }[] {
-    return openBlocks().flatMap(({ lock, wanted }) =>
-        lock?.held && wanted?.scope === scope ? { lock, has: wanted } : [],
+function ownLocks({ scope }: Wanted): OwnLock[] {
+    return openBlocks().flatMap(({ frame, lock, wanted }) =>
+        lock?.held && wanted?.scope === scope ? { frame, lock, has: wanted } : [],
     );
 }
 
@@ -58,9 +88,8 @@ export function coveringLock(wanted: Wanted): Lock | undefined {
     return ownLocks(wanted).find(({ has }) => covers(has))?.lock;
 }
 
-/** The name of a lock that cannot be granted before one of the caller's blocks ends. */
-function blockedName(wanted: Wanted): string | undefined {
-    const own = ownLocks(wanted);
+/** The name of a lock that cannot be granted while these locks are held. */
+function blockedName(wanted: Wanted, own: OwnLock[]): string | undefined {
     return wanted.names.find((name) => {
         const held = own.filter(({ has }) => has.names.includes(name)).map(({ has }) => has);
         if (!wanted.semaphore) return held.some((has) => !has.semaphore && !(has.shared && wanted.shared));
@@ -69,14 +98,24 @@ function blockedName(wanted: Wanted): string | undefined {
     });
 }
 
-export async function refuseDeadlock(wanted: Wanted): Promise<void> {
-    if (blockedName(wanted) === undefined) return;
-    await setImmediate(); // a block that starts a claim and then returns does not wait for it
-    const name = blockedName(wanted);
-    if (name === undefined) return;
-    throw new TenureError(
-        "deadlock",
-        `the lock ${name} is claimed inside a block that holds it, so the claim could wait forever: ` +
-            "pass `reentrant: true` to enter it again, or `wait` if the block does not await this claim",
+/** Refuses a claim that its own block awaits. Listeners and timers inherit the context too, and get a warning. */
+export async function refuseDeadlock(wanted: Wanted, log: Log): Promise<void> {
+    if (blockedName(wanted, ownLocks(wanted)) === undefined) return;
+    await setImmediate(); // by then the callers await this claim, or the block has returned
+    const [own, frames] = [ownLocks(wanted), awaitingFrames()];
+    const awaiting = own.filter(({ frame }) => frames.includes(frame));
+    const certain = blockedName(wanted, awaiting);
+    if (certain !== undefined) {
+        throw new TenureError(
+            "deadlock",
+            `the block that holds the lock ${certain} awaits another claim for it, which would wait forever: ` +
+                "pass `reentrant: true` to enter the lock again",
+        );
+    }
+    const likely = blockedName(wanted, own);
+    if (likely === undefined) return;
+    log.warnOnce(
+        `the lock ${likely} is claimed by work that its own block started, and waits until that block ends: ` +
+            "pass `reentrant: true` if the block needs this work, or else `wait` to silence this warning",
     );
 }

@@ -51,7 +51,7 @@ export class Client implements AsyncDisposable {
         options.signal?.throwIfAborted();
         const covering = reentrant ? coveringLock(wanted) : undefined;
         if (covering) return covering.enter();
-        if (options.wait === undefined) await refuseDeadlock(wanted);
+        if (options.wait === undefined) await refuseDeadlock(wanted, this.#transport.log);
         // Without a capacity, `permits` is for the limits.
         const each = {
             ...(shared && { mode: "shared" as const }),
@@ -173,7 +173,7 @@ export class Client implements AsyncDisposable {
     /** Waits until this client leads, and publishes the value. */
     async campaign(name: Name, value: string, options: CampaignOptions = {}): Promise<Leadership> {
         const wanted = this.#wanted(name, {});
-        if (options.wait === undefined) await refuseDeadlock(wanted);
+        if (options.wait === undefined) await refuseDeadlock(wanted, this.#transport.log);
         const leadership = new Leadership(await this.#claim(lockPath(name), options), wanted);
         try {
             await leadership.proclaim(value, options);

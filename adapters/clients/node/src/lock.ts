@@ -27,7 +27,8 @@ export class Lock implements AsyncDisposable {
     /** @internal */
     constructor(lease: Lease, wanted?: Wanted, ending = new Ending(lease)) {
         this.#lease = lease;
-        this.#wanted = wanted;
+        // A nested claim may use the servers' spelling, from `name`.
+        this.#wanted = wanted && { ...wanted, names: [...wanted.names, lease.grant.lock] };
         this.#ending = ending;
         ending.entries += 1;
         if (lease.terms.renews) forgotten.register(this, lease, this);
@@ -93,7 +94,7 @@ export class Lock implements AsyncDisposable {
         let result: T;
         try {
             this.check();
-            result = await runBlock({ lock: this, wanted: this.#wanted }, () => work(this));
+            result = await runBlock(this, this.#wanted, () => work(this));
         } catch (cause) {
             const loss: unknown = this.signal.reason;
             await this.#leave(false).catch((error: unknown) => this.#warnOfFailedEnd(error));

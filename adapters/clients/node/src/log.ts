@@ -36,7 +36,7 @@ export class Log {
     }
 
     /** Logs a warning, unless it has been logged before, for any lock. */
-    warnOnce(warning: string, lock: string | undefined): void {
+    warnOnce(warning: string, lock?: string): void {
         const logged = warningsByLogger.get(this.#logger) ?? new Set();
         if (logged.has(warning)) return;
         if (logged.size >= WARNINGS_MAX) logged.clear();

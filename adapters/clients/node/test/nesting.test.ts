@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { EventEmitter, once } from "node:events";
 import { test } from "node:test";
 import { Client, type Lock, currentLock } from "tenure";
+import { recorder } from "./mock.js";
 
 assert(process.env["TENURE_URLS"], "TENURE_URLS names the server of these tests");
 const client = new Client();
@@ -27,6 +28,44 @@ test("a claim that could wait forever for its own block fails at once", async ()
         }),
     );
     await client.withLock({ a: name, b: 1 }, () => assert.rejects(client.lock({ b: "1", a: name }), DEADLOCK));
+});
+
+test("a claim fails if its block awaits it through other functions and blocks", async () => {
+    const name = randomUUID();
+    const { stackTraceLimit } = Error;
+    const wrapped = client.wrap(name, () => {});
+    const descend = async (depth: number): Promise<void> => {
+        await (depth > 0 ? descend(depth - 1) : Promise.all([wrapped().then(() => {})]));
+    };
+    await assert.rejects(
+        client.withLock(name, () => client.withLock(randomUUID(), () => descend(30))),
+        DEADLOCK,
+    );
+    assert.deepEqual([Error.stackTraceLimit, typeof new Error().stack], [stackTraceLimit, "string"]);
+});
+
+test("a listener that its block does not await waits with a warning, even from a block of its own", async () => {
+    const [name, events, logger] = [randomUUID(), new EventEmitter(), recorder()];
+    const warned = new Client({ logger });
+    let later: Promise<number> | undefined;
+    events.on("changed", () => {
+        later = warned.withLock(randomUUID(), () => warned.withLock(name, ({ fence }) => fence));
+    });
+    const first = await warned.withLock(name, async ({ fence }) => {
+        events.emit("changed");
+        await Promise.any([hasWaiter(name), once(AbortSignal.timeout(5000), "abort")]);
+        return fence;
+    });
+    assert((await later!) > first);
+    assert.match(logger.warnings.join(), /waits until that block ends/);
+});
+
+test("a block knows its lock by the servers' spelling too", async () => {
+    const signal = AbortSignal.timeout(5000);
+    await client.withLock({ id: randomUUID() }, async ({ name, fence }) => {
+        await assert.rejects(client.lock(name, { signal }), DEADLOCK);
+        assert.equal(await client.withLock(name, { reentrant: true, signal }, (inner) => inner.fence), fence);
+    });
 });
 
 test("shared locks, permits that fit, and a released lock can be taken again", async () => {

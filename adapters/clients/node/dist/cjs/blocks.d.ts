@@ -1,4 +1,5 @@
 import type { Lock } from "./lock.js";
+import type { Log } from "./log.js";
 /** What a claim for named locks asks for. */
 export interface Wanted {
     /** The servers, the zone and the holder. Clients that agree in them count as one. */
@@ -12,14 +13,10 @@ export interface Wanted {
     /** The pairs for limits, as JSON. */
     limits: string | undefined;
 }
-export interface Block {
-    /** It is removed when the block ends, because work that the block started keeps the context. */
-    lock: Lock | undefined;
-    wanted: Wanted | undefined;
-}
 /** The lock of the innermost `withLock`, `wrap` or other block in which the caller runs. */
 export declare function currentLock(): Lock | undefined;
-export declare function runBlock<T>(block: Block, work: () => T | PromiseLike<T>): Promise<T>;
+export declare function runBlock<T>(lock: Lock, wanted: Wanted | undefined, work: () => T | PromiseLike<T>): Promise<T>;
 /** A lock of the caller's blocks that gives all that is wanted. Permits are never re-entered. */
 export declare function coveringLock(wanted: Wanted): Lock | undefined;
-export declare function refuseDeadlock(wanted: Wanted): Promise<void>;
+/** Refuses a claim that its own block awaits. Listeners and timers inherit the context too, and get a warning. */
+export declare function refuseDeadlock(wanted: Wanted, log: Log): Promise<void>;

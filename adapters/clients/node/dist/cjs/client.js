@@ -36,7 +36,7 @@ class Client {
         if (covering)
             return covering.enter();
         if (options.wait === undefined)
-            await (0, blocks_js_1.refuseDeadlock)(wanted);
+            await (0, blocks_js_1.refuseDeadlock)(wanted, this.#transport.log);
         // Without a capacity, `permits` is for the limits.
         const each = {
             ...(shared && { mode: "shared" }),
@@ -142,7 +142,7 @@ class Client {
     async campaign(name, value, options = {}) {
         const wanted = this.#wanted(name, {});
         if (options.wait === undefined)
-            await (0, blocks_js_1.refuseDeadlock)(wanted);
+            await (0, blocks_js_1.refuseDeadlock)(wanted, this.#transport.log);
         const leadership = new lock_js_1.Leadership(await this.#claim((0, names_js_1.lockPath)(name), options), wanted);
         try {
             await leadership.proclaim(value, options);

@@ -25,7 +25,8 @@ class Lock {
     /** @internal */
     constructor(lease, wanted, ending = new ending_js_1.Ending(lease)) {
         this.#lease = lease;
-        this.#wanted = wanted;
+        // A nested claim may use the servers' spelling, from `name`.
+        this.#wanted = wanted && { ...wanted, names: [...wanted.names, lease.grant.lock] };
         this.#ending = ending;
         ending.entries += 1;
         if (lease.terms.renews)
@@ -79,7 +80,7 @@ class Lock {
         let result;
         try {
             this.check();
-            result = await (0, blocks_js_1.runBlock)({ lock: this, wanted: this.#wanted }, () => work(this));
+            result = await (0, blocks_js_1.runBlock)(this, this.#wanted, () => work(this));
         }
         catch (cause) {
             const loss = this.signal.reason;

@@ -11,5 +11,5 @@ export declare class Log {
     constructor(logger?: Logger);
     write(level: keyof Logger, message: string): void;
     /** Logs a warning, unless it has been logged before, for any lock. */
-    warnOnce(warning: string, lock: string | undefined): void;
+    warnOnce(warning: string, lock?: string): void;
 }

@@ -2,22 +2,39 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate } from "node:timers/promises";
 import { TenureError } from "./errors.js";
 const context = new AsyncLocalStorage();
+let blockCount = 0;
 function openBlocks() {
     return context.getStore()?.filter(({ lock }) => lock) ?? [];
 }
 export function currentLock() {
     return openBlocks().at(-1)?.lock;
 }
-export async function runBlock(block, work) {
-    try {
-        return await context.run([...openBlocks(), block], work);
-    }
-    finally {
-        block.lock = undefined;
-    }
+export function runBlock(lock, wanted, work) {
+    const block = { frame: `tenureBlock${++blockCount}`, lock, wanted };
+    const run = async () => {
+        try {
+            return await context.run([...openBlocks(), block], work);
+        }
+        finally {
+            block.lock = undefined;
+        }
+    };
+    return Object.defineProperty(run, "name", { value: block.frame })();
+}
+function awaitingFrames() {
+    const saved = {
+        stackTraceLimit: Error.stackTraceLimit,
+        prepareStackTrace: Reflect.get(Error, "prepareStackTrace"),
+    };
+    const prepareStackTrace = (_, sites) => sites.map((site) => site.getFunctionName());
+    const configure = (settings) => Object.entries(settings).map(([key, value]) => Reflect.set(Error, key, value));
+    configure({ stackTraceLimit: Infinity, prepareStackTrace });
+    const frames = new Error().stack;
+    configure(saved);
+    return Array.isArray(frames) ? frames : [];
 }
 function ownLocks({ scope }) {
-    return openBlocks().flatMap(({ lock, wanted }) => lock?.held && wanted?.scope === scope ? { lock, has: wanted } : []);
+    return openBlocks().flatMap(({ frame, lock, wanted }) => lock?.held && wanted?.scope === scope ? { frame, lock, has: wanted } : []);
 }
 export function coveringLock(wanted) {
     if (wanted.semaphore)
@@ -28,8 +45,7 @@ export function coveringLock(wanted) {
         wanted.names.every((name) => has.names.includes(name));
     return ownLocks(wanted).find(({ has }) => covers(has))?.lock;
 }
-function blockedName(wanted) {
-    const own = ownLocks(wanted);
+function blockedName(wanted, own) {
     return wanted.names.find((name) => {
         const held = own.filter(({ has }) => has.names.includes(name)).map(({ has }) => has);
         if (!wanted.semaphore)
@@ -38,13 +54,20 @@ function blockedName(wanted) {
         return permits > 0 && permits + wanted.semaphore.permits > wanted.semaphore.capacity;
     });
 }
-export async function refuseDeadlock(wanted) {
-    if (blockedName(wanted) === undefined)
+export async function refuseDeadlock(wanted, log) {
+    if (blockedName(wanted, ownLocks(wanted)) === undefined)
         return;
     await setImmediate();
-    const name = blockedName(wanted);
-    if (name === undefined)
+    const [own, frames] = [ownLocks(wanted), awaitingFrames()];
+    const awaiting = own.filter(({ frame }) => frames.includes(frame));
+    const certain = blockedName(wanted, awaiting);
+    if (certain !== undefined) {
+        throw new TenureError("deadlock", `the block that holds the lock ${certain} awaits another claim for it, which would wait forever: ` +
+            "pass `reentrant: true` to enter the lock again");
+    }
+    const likely = blockedName(wanted, own);
+    if (likely === undefined)
         return;
-    throw new TenureError("deadlock", `the lock ${name} is claimed inside a block that holds it, so the claim could wait forever: ` +
-        "pass `reentrant: true` to enter it again, or `wait` if the block does not await this claim");
+    log.warnOnce(`the lock ${likely} is claimed by work that its own block started, and waits until that block ends: ` +
+        "pass `reentrant: true` if the block needs this work, or else `wait` to silence this warning");
 }

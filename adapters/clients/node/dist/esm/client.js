@@ -29,7 +29,7 @@ export class Client {
         if (covering)
             return covering.enter();
         if (options.wait === undefined)
-            await refuseDeadlock(wanted);
+            await refuseDeadlock(wanted, this.#transport.log);
         const each = {
             ...(shared && { mode: "shared" }),
             ...(capacity !== undefined && { permits, capacity }),
@@ -117,7 +117,7 @@ export class Client {
     async campaign(name, value, options = {}) {
         const wanted = this.#wanted(name, {});
         if (options.wait === undefined)
-            await refuseDeadlock(wanted);
+            await refuseDeadlock(wanted, this.#transport.log);
         const leadership = new Leadership(await this.#claim(lockPath(name), options), wanted);
         try {
             await leadership.proclaim(value, options);

@@ -15,7 +15,7 @@ export class Lock {
     #hasLeft = false;
     constructor(lease, wanted, ending = new Ending(lease)) {
         this.#lease = lease;
-        this.#wanted = wanted;
+        this.#wanted = wanted && { ...wanted, names: [...wanted.names, lease.grant.lock] };
         this.#ending = ending;
         ending.entries += 1;
         if (lease.terms.renews)
@@ -61,7 +61,7 @@ export class Lock {
         let result;
         try {
             this.check();
-            result = await runBlock({ lock: this, wanted: this.#wanted }, () => work(this));
+            result = await runBlock(this, this.#wanted, () => work(this));
         }
         catch (cause) {
             const loss = this.signal.reason;
