@@ -113,8 +113,8 @@ export class Lease {
         this.stop();
         const loss = new LockLost(`the lock ${this.grant.lock} is lost: ${why}`, cause ? { cause } : {});
         const isExpected = !this.terms.renews && this.untilLoss <= 0;
+        this.#lost.abort(loss); // first, since a logger may block
         this.log.write(isExpected ? "debug" : "warn", loss.message);
-        this.#lost.abort(loss);
     }
 
     /** Sends a request with the grant's token. `verb` follows the lock's path. */

@@ -146,8 +146,13 @@ export class Transport {
     }
 
     #traced(request: Request): Request {
-        const traceparent = request.background ? undefined : this.#settings.traceparent();
-        return traceparent ? { ...request, headers: { traceparent, ...request.headers } } : request;
+        try {
+            const traceparent = request.background ? undefined : this.#settings.traceparent();
+            return traceparent ? { ...request, headers: { traceparent, ...request.headers } } : request;
+        } catch (error) {
+            this.log.warnOnce(`a request has no trace context, because traceparent failed: ${String(error)}`);
+            return request;
+        }
     }
 
     #waitOptions({ signal, isCleanup, background }: Request): WaitOptions {

@@ -119,6 +119,21 @@ test("a logger that throws costs no lock", async (t) => {
     assert.equal(await new Client({ urls, logger }).withLock("a", (lock) => lock.fence), 7);
 });
 
+test("a trace context that throws prevents no release", async (t) => {
+    const [{ urls, seen }, logger] = [await mock(t, () => GRANT), recorder()];
+    await new Client({ urls, logger, traceparent: () => assert.fail("no span") }).withLock("a", () => {});
+    assert.equal(seen.at(-1)?.method, "DELETE");
+    assert.match(logger.warnings.join(), /traceparent failed.*no span/);
+});
+
+test("the work learns of a loss before the logger, which may block", async (t) => {
+    const order: string[] = [];
+    const client = new Client({ urls: (await mock(t, () => GRANT)).urls, logger: { warn: () => order.push("log") } });
+    (await client.lock("a")).signal.addEventListener("abort", () => order.push("work"));
+    await client.close();
+    assert.deepEqual(order, ["work", "log"]);
+});
+
 test("a lock without a reference stays held, with a warning", async (t) => {
     const { urls, seen } = await mock(t, ({ method }) => {
         // The program ends with the loss.

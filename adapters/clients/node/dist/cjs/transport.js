@@ -100,8 +100,14 @@ class Transport {
         return next;
     }
     #traced(request) {
-        const traceparent = request.background ? undefined : this.#settings.traceparent();
-        return traceparent ? { ...request, headers: { traceparent, ...request.headers } } : request;
+        try {
+            const traceparent = request.background ? undefined : this.#settings.traceparent();
+            return traceparent ? { ...request, headers: { traceparent, ...request.headers } } : request;
+        }
+        catch (error) {
+            this.log.warnOnce(`a request has no trace context, because traceparent failed: ${String(error)}`);
+            return request;
+        }
     }
     #waitOptions({ signal, isCleanup, background }) {
         return { signals: [...(signal ? [signal] : []), ...(isCleanup ? [] : [this.closed])], background };

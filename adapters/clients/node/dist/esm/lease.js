@@ -76,8 +76,8 @@ export class Lease {
         this.stop();
         const loss = new LockLost(`the lock ${this.grant.lock} is lost: ${why}`, cause ? { cause } : {});
         const isExpected = !this.terms.renews && this.untilLoss <= 0;
-        this.log.write(isExpected ? "debug" : "warn", loss.message);
         this.#lost.abort(loss);
+        this.log.write(isExpected ? "debug" : "warn", loss.message);
     }
     send(verb, request) {
         return this.#transport.send({ ...request, path: lockPath(this.grant.lock) + verb, token: this.grant.token });
