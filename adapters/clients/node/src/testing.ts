@@ -20,7 +20,7 @@ export interface TestServerOptions {
     program?: string;
 }
 
-/** A temporary server on loopback. It keeps no process alive, and ends when the process exits. */
+/** A temporary server on loopback. It keeps no process alive, and ends when the process does, even by a signal. */
 export interface TestServer extends AsyncDisposable {
     /** The value for `urls` or `TENURE_URLS`. */
     readonly url: string;
@@ -55,6 +55,16 @@ async function freePort(): Promise<number> {
     return port > PORT_MAX ? port - 1000 : port;
 }
 
+/** A signal ends this process without the event `exit`. A shell then sees its input end, and cleans up. */
+function endWithThisProcess(server: ChildProcess, folder: string): void {
+    const words = ["-c", 'read -r line; kill -9 "$1"; rm -rf "$2"', "sh", String(server.pid), folder];
+    const shell = spawn("/bin/sh", words, { detached: true, stdio: ["pipe", "ignore", "ignore"] });
+    shell.on("error", () => {}); // without a shell, only `exit` cleans up
+    shell.unref();
+    (shell.stdin as Socket).unref();
+    server.once("exit", () => shell.kill("SIGKILL")); // another process may get the server's id
+}
+
 const running = new Set<DevServer>();
 process.once("exit", () => running.forEach((server) => server.kill()));
 
@@ -72,6 +82,7 @@ class DevServer implements TestServer {
         const words = ["serve", "--dev", "--port", String(port), "--data", join(this.#folder, "data")];
         const child = (this.#child = spawn(program, words, { env, stdio: ["ignore", "pipe", "pipe"] }));
         running.add(this);
+        if (child.pid !== undefined) endWithThisProcess(child, this.#folder);
         let log = "";
         child.stderr.setEncoding("utf8").on("data", (text: string) => (log = (log + text).slice(-4000)));
         this.#ended = new Promise((resolve) => {

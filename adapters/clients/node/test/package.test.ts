@@ -1,6 +1,7 @@
 // The ways to load the package, and its test helper, which needs the program in TENURE.
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { once } from "node:events";
+import { mkdtempSync, readdirSync, rmSync, watch } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -54,4 +55,18 @@ test("a test server that is never stopped ends with its process, and leaves no d
     const urls = (await runProgram(program)).trim();
     await assert.rejects(new Client({ urls, patience: 100 }).locked("a"), Unavailable);
     assert.deepEqual(readdirSync(folder), []);
+});
+
+test("a test server also ends if its process is killed", { timeout: 10_000 }, async (t) => {
+    const folder = mkdtempSync(join(tmpdir(), "tenure-"));
+    t.after(() => rmSync(folder, { recursive: true }));
+    const program = `
+    process.env.TMPDIR = ${JSON.stringify(folder)};
+    const { url } = await (await import("tenure/testing")).startServer();
+    process.stdout.write(url, () => process.kill(process.pid, "SIGKILL"));`;
+    const url = new URL(await runProgram(program).catch(({ stdout }: { stdout: string }) => stdout));
+    const watcher = watch(folder, { signal: t.signal });
+    while (readdirSync(folder).length > 0) await once(watcher, "change");
+    watcher.close();
+    await assert.rejects(new Client({ urls: url.href, patience: 100 }).locked("a"), Unavailable);
 });

@@ -5,7 +5,7 @@ export interface TestServerOptions {
     /** The program `tenure`. Default: the variable `TENURE`, else the one in the `PATH`. */
     program?: string;
 }
-/** A temporary server on loopback. It keeps no process alive, and ends when the process exits. */
+/** A temporary server on loopback. It keeps no process alive, and ends when the process does, even by a signal. */
 export interface TestServer extends AsyncDisposable {
     /** The value for `urls` or `TENURE_URLS`. */
     readonly url: string;

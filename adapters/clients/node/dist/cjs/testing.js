@@ -38,6 +38,15 @@ async function freePort() {
     await (0, node_events_1.once)(probe.close(), "close");
     return port > PORT_MAX ? port - 1000 : port;
 }
+/** A signal ends this process without the event `exit`. A shell then sees its input end, and cleans up. */
+function endWithThisProcess(server, folder) {
+    const words = ["-c", 'read -r line; kill -9 "$1"; rm -rf "$2"', "sh", String(server.pid), folder];
+    const shell = (0, node_child_process_1.spawn)("/bin/sh", words, { detached: true, stdio: ["pipe", "ignore", "ignore"] });
+    shell.on("error", () => { }); // without a shell, only `exit` cleans up
+    shell.unref();
+    shell.stdin.unref();
+    server.once("exit", () => shell.kill("SIGKILL")); // another process may get the server's id
+}
 const running = new Set();
 process.once("exit", () => running.forEach((server) => server.kill()));
 class DevServer {
@@ -53,6 +62,8 @@ class DevServer {
         const words = ["serve", "--dev", "--port", String(port), "--data", (0, node_path_1.join)(this.#folder, "data")];
         const child = (this.#child = (0, node_child_process_1.spawn)(program, words, { env, stdio: ["ignore", "pipe", "pipe"] }));
         running.add(this);
+        if (child.pid !== undefined)
+            endWithThisProcess(child, this.#folder);
         let log = "";
         child.stderr.setEncoding("utf8").on("data", (text) => (log = (log + text).slice(-4000)));
         this.#ended = new Promise((resolve) => {

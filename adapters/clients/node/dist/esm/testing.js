@@ -30,6 +30,14 @@ async function freePort() {
     await once(probe.close(), "close");
     return port > PORT_MAX ? port - 1000 : port;
 }
+function endWithThisProcess(server, folder) {
+    const words = ["-c", 'read -r line; kill -9 "$1"; rm -rf "$2"', "sh", String(server.pid), folder];
+    const shell = spawn("/bin/sh", words, { detached: true, stdio: ["pipe", "ignore", "ignore"] });
+    shell.on("error", () => { });
+    shell.unref();
+    shell.stdin.unref();
+    server.once("exit", () => shell.kill("SIGKILL"));
+}
 const running = new Set();
 process.once("exit", () => running.forEach((server) => server.kill()));
 class DevServer {
@@ -44,6 +52,8 @@ class DevServer {
         const words = ["serve", "--dev", "--port", String(port), "--data", join(this.#folder, "data")];
         const child = (this.#child = spawn(program, words, { env, stdio: ["ignore", "pipe", "pipe"] }));
         running.add(this);
+        if (child.pid !== undefined)
+            endWithThisProcess(child, this.#folder);
         let log = "";
         child.stderr.setEncoding("utf8").on("data", (text) => (log = (log + text).slice(-4000)));
         this.#ended = new Promise((resolve) => {
