@@ -1,9 +1,10 @@
 // "Wait for a lock" of docs/RETRIES.md, and the adoption of a lock by its token.
-import { waitForCleanup } from "./abort.js";
+import { waitForCleanup, within } from "./abort.js";
 import { LockLost, TenureError, hasCode } from "./errors.js";
 import { Lease, type LeaseTerms } from "./lease.js";
 import { lockPath } from "./names.js";
 import type { AcquireLocksRequest, GrantBody, RenewedBody, TakeItemRequest, TicketBody } from "./openapi.js";
+import type { Answer } from "./outcome.js";
 import { now, span } from "./time.js";
 import { type Key, type Transport, newKey } from "./transport.js";
 
@@ -11,6 +12,8 @@ import { type Key, type Transport, newKey } from "./transport.js";
 const WAIT_MS_MAX = 86_400_000;
 /** How long the client tries to withdraw a claim. */
 const WITHDRAW_MS = 60_000;
+/** A lock with `ttl=connection` looks like a lease with this ttl. Its server renews it within `renewal`. */
+const CONNECTION_MS = { ttl: 10_000, renewal: 4000 };
 
 export interface Claim extends LeaseTerms {
     path: string;
@@ -30,13 +33,17 @@ export async function acquire(transport: Transport, claim: Claim): Promise<Lease
         try {
             return await claimWithKey(transport, claim, key, until);
         } catch (error) {
-            const isRefused = error instanceof TenureError && error.problem !== undefined;
-            if (!isRefused) await waitForCleanup(withdraw(transport, claim, key));
+            if (!isRefusal(error)) await waitForCleanup(withdraw(transport, claim, key));
             const hasMissedGrant = hasCode(error, "over", "not-held", "lost") && now() < end + transport.patience;
             const mayWaitLonger = hasCode(error, "wait-timeout", "no-item") && until < end;
             if (!hasMissedGrant && !mayWaitLonger) throw error;
         }
     }
+}
+
+/** Whether the error is a server's answer. */
+function isRefusal(error: unknown): boolean {
+    return error instanceof TenureError && error.problem !== undefined;
 }
 
 async function claimWithKey(transport: Transport, claim: Claim, key: Key, until: number): Promise<Lease> {
@@ -92,12 +99,30 @@ interface Verified {
     remaining_ms?: number | null;
 }
 
+interface Adoption {
+    path: string;
+    token: string;
+    signal: AbortSignal | undefined;
+}
+
+/** Renews a lease, and refuses one that a server renews too: that ends without notice when a connection closes. */
+async function takeOverRenewals(transport: Transport, request: Adoption): Promise<Answer<RenewedBody>> {
+    const renew = () => transport.send<RenewedBody>({ ...request, method: "PATCH", isRenewal: true });
+    const first = await renew();
+    if (first.body.ttl_ms !== CONNECTION_MS.ttl) return first;
+    const signals = [transport.closed, ...(request.signal ? [request.signal] : [])];
+    await within(CONNECTION_MS.renewal, [], { signals });
+    const second = await renew();
+    if (second.body.renewal === (first.body.renewal ?? 0) + 1) return second;
+    throw new TenureError(
+        "not-leased",
+        `the lock ${second.body.lock} cannot be adopted, because another process renews it: ` +
+            "take it without ttl=connection, and with `renew: false`",
+    );
+}
+
 /** Takes over a grant by its token. A renewal proves that a lease holds, and `:verify` that a static lock does. */
-export async function adopt(
-    transport: Transport,
-    request: { path: string; token: string; signal: AbortSignal | undefined },
-    renews: boolean,
-): Promise<Lease> {
+export async function adopt(transport: Transport, request: Adoption, renews: boolean): Promise<Lease> {
     const leaseOf = ({ lock, fence }: Verified | RenewedBody, ttl: number, isRenewed: boolean, sent: number) =>
         new Lease(
             transport,
@@ -106,12 +131,12 @@ export async function adopt(
             sent,
         );
     try {
-        const renewal = await transport.send<RenewedBody>({ ...request, method: "PATCH" });
+        const renewal = await takeOverRenewals(transport, request);
         const lease = leaseOf(renewal.body, renewal.body.ttl_ms, renews, renewal.sent);
         lease.onRenewed(renewal);
         return started(lease);
     } catch (error) {
-        if (!hasCode(error, "not-leased", "not-held")) throw error;
+        if (!hasCode(error, "not-leased", "not-held") || !isRefusal(error)) throw error;
     }
     const { body, sent } = await transport.send<Verified>({
         ...request,

@@ -149,3 +149,19 @@ test("each attempt of a change names the index of the last answer", async (t) =>
     );
     assert.equal(seen[0]?.headers["idempotency-key"], seen[1]?.headers["idempotency-key"]);
 });
+
+test("a lease that looks like a connection lock is adopted only if nobody else renews it", async (t) => {
+    const { setTimeout } = globalThis;
+    const pauses: number[] = [];
+    t.mock.method(globalThis, "setTimeout", (callback: () => void, ms: number) =>
+        ms === 4000 ? (pauses.push(ms), setTimeout(callback, 1)) : setTimeout(callback, ms),
+    );
+    const adopt = async (ttl_ms: number, step: number) => {
+        const { urls } = await mock(t, (_, count) => [200, { ...GRANT[1], ttl_ms, renewal: count * step, held: true }]);
+        return new Client({ urls }).adopt("a", "t", { renew: false });
+    };
+    await assert.rejects(adopt(10_000, 2), { code: "not-leased", message: /ttl=connection/ });
+    assert((await adopt(10_000, 1)).held);
+    assert((await adopt(30_000, 2)).held);
+    assert.equal(pauses.length, 2);
+});

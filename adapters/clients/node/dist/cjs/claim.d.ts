@@ -9,9 +9,11 @@ export interface Claim extends LeaseTerms {
 }
 /** Claims until the client has a lease. After a failure no ticket and no grant stays behind. */
 export declare function acquire(transport: Transport, claim: Claim): Promise<Lease>;
-/** Takes over a grant by its token. A renewal proves that a lease holds, and `:verify` that a static lock does. */
-export declare function adopt(transport: Transport, request: {
+interface Adoption {
     path: string;
     token: string;
     signal: AbortSignal | undefined;
-}, renews: boolean): Promise<Lease>;
+}
+/** Takes over a grant by its token. A renewal proves that a lease holds, and `:verify` that a static lock does. */
+export declare function adopt(transport: Transport, request: Adoption, renews: boolean): Promise<Lease>;
+export {};

@@ -13,6 +13,8 @@ const transport_js_1 = require("./transport.js");
 const WAIT_MS_MAX = 86_400_000;
 /** How long the client tries to withdraw a claim. */
 const WITHDRAW_MS = 60_000;
+/** A lock with `ttl=connection` looks like a lease with this ttl. Its server renews it within `renewal`. */
+const CONNECTION_MS = { ttl: 10_000, renewal: 4000 };
 /** Claims until the client has a lease. After a failure no ticket and no grant stays behind. */
 async function acquire(transport, claim) {
     const end = (0, time_js_1.now)() + claim.wait;
@@ -25,8 +27,7 @@ async function acquire(transport, claim) {
             return await claimWithKey(transport, claim, key, until);
         }
         catch (error) {
-            const isRefused = error instanceof errors_js_1.TenureError && error.problem !== undefined;
-            if (!isRefused)
+            if (!isRefusal(error))
                 await (0, abort_js_1.waitForCleanup)(withdraw(transport, claim, key));
             const hasMissedGrant = (0, errors_js_1.hasCode)(error, "over", "not-held", "lost") && (0, time_js_1.now)() < end + transport.patience;
             const mayWaitLonger = (0, errors_js_1.hasCode)(error, "wait-timeout", "no-item") && until < end;
@@ -34,6 +35,10 @@ async function acquire(transport, claim) {
                 throw error;
         }
     }
+}
+/** Whether the error is a server's answer. */
+function isRefusal(error) {
+    return error instanceof errors_js_1.TenureError && error.problem !== undefined;
 }
 async function claimWithKey(transport, claim, key, until) {
     const { path, ttl, renews, mayHaveDelay, signal } = claim;
@@ -80,17 +85,31 @@ async function withdraw(transport, claim, key) {
 function fieldsOf({ fields, ttl }, wait) {
     return { ...fields, ttl: ttl === Infinity ? "none" : (0, time_js_1.span)(ttl), wait: (0, time_js_1.span)(wait) };
 }
+/** Renews a lease, and refuses one that a server renews too: that ends without notice when a connection closes. */
+async function takeOverRenewals(transport, request) {
+    const renew = () => transport.send({ ...request, method: "PATCH", isRenewal: true });
+    const first = await renew();
+    if (first.body.ttl_ms !== CONNECTION_MS.ttl)
+        return first;
+    const signals = [transport.closed, ...(request.signal ? [request.signal] : [])];
+    await (0, abort_js_1.within)(CONNECTION_MS.renewal, [], { signals });
+    const second = await renew();
+    if (second.body.renewal === (first.body.renewal ?? 0) + 1)
+        return second;
+    throw new errors_js_1.TenureError("not-leased", `the lock ${second.body.lock} cannot be adopted, because another process renews it: ` +
+        "take it without ttl=connection, and with `renew: false`");
+}
 /** Takes over a grant by its token. A renewal proves that a lease holds, and `:verify` that a static lock does. */
 async function adopt(transport, request, renews) {
     const leaseOf = ({ lock, fence }, ttl, isRenewed, sent) => new lease_js_1.Lease(transport, { lock, fence, token: request.token }, { ttl, renews: isRenewed, mayHaveDelay: true }, sent);
     try {
-        const renewal = await transport.send({ ...request, method: "PATCH" });
+        const renewal = await takeOverRenewals(transport, request);
         const lease = leaseOf(renewal.body, renewal.body.ttl_ms, renews, renewal.sent);
         lease.onRenewed(renewal);
         return started(lease);
     }
     catch (error) {
-        if (!(0, errors_js_1.hasCode)(error, "not-leased", "not-held"))
+        if (!(0, errors_js_1.hasCode)(error, "not-leased", "not-held") || !isRefusal(error))
             throw error;
     }
     const { body, sent } = await transport.send({

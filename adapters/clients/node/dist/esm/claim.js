@@ -1,4 +1,4 @@
-import { waitForCleanup } from "./abort.js";
+import { waitForCleanup, within } from "./abort.js";
 import { LockLost, TenureError, hasCode } from "./errors.js";
 import { Lease } from "./lease.js";
 import { lockPath } from "./names.js";
@@ -6,6 +6,7 @@ import { now, span } from "./time.js";
 import { newKey } from "./transport.js";
 const WAIT_MS_MAX = 86_400_000;
 const WITHDRAW_MS = 60_000;
+const CONNECTION_MS = { ttl: 10_000, renewal: 4000 };
 export async function acquire(transport, claim) {
     const end = now() + claim.wait;
     for (;;) {
@@ -17,8 +18,7 @@ export async function acquire(transport, claim) {
             return await claimWithKey(transport, claim, key, until);
         }
         catch (error) {
-            const isRefused = error instanceof TenureError && error.problem !== undefined;
-            if (!isRefused)
+            if (!isRefusal(error))
                 await waitForCleanup(withdraw(transport, claim, key));
             const hasMissedGrant = hasCode(error, "over", "not-held", "lost") && now() < end + transport.patience;
             const mayWaitLonger = hasCode(error, "wait-timeout", "no-item") && until < end;
@@ -26,6 +26,9 @@ export async function acquire(transport, claim) {
                 throw error;
         }
     }
+}
+function isRefusal(error) {
+    return error instanceof TenureError && error.problem !== undefined;
 }
 async function claimWithKey(transport, claim, key, until) {
     const { path, ttl, renews, mayHaveDelay, signal } = claim;
@@ -66,16 +69,29 @@ async function withdraw(transport, claim, key) {
 function fieldsOf({ fields, ttl }, wait) {
     return { ...fields, ttl: ttl === Infinity ? "none" : span(ttl), wait: span(wait) };
 }
+async function takeOverRenewals(transport, request) {
+    const renew = () => transport.send({ ...request, method: "PATCH", isRenewal: true });
+    const first = await renew();
+    if (first.body.ttl_ms !== CONNECTION_MS.ttl)
+        return first;
+    const signals = [transport.closed, ...(request.signal ? [request.signal] : [])];
+    await within(CONNECTION_MS.renewal, [], { signals });
+    const second = await renew();
+    if (second.body.renewal === (first.body.renewal ?? 0) + 1)
+        return second;
+    throw new TenureError("not-leased", `the lock ${second.body.lock} cannot be adopted, because another process renews it: ` +
+        "take it without ttl=connection, and with `renew: false`");
+}
 export async function adopt(transport, request, renews) {
     const leaseOf = ({ lock, fence }, ttl, isRenewed, sent) => new Lease(transport, { lock, fence, token: request.token }, { ttl, renews: isRenewed, mayHaveDelay: true }, sent);
     try {
-        const renewal = await transport.send({ ...request, method: "PATCH" });
+        const renewal = await takeOverRenewals(transport, request);
         const lease = leaseOf(renewal.body, renewal.body.ttl_ms, renews, renewal.sent);
         lease.onRenewed(renewal);
         return started(lease);
     }
     catch (error) {
-        if (!hasCode(error, "not-leased", "not-held"))
+        if (!hasCode(error, "not-leased", "not-held") || !isRefusal(error))
             throw error;
     }
     const { body, sent } = await transport.send({
