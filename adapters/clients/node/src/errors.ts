@@ -46,6 +46,7 @@ export class Unavailable extends TenureError {
 
 /** The most holders in a message. */
 const NAMED_HOLDERS = 3;
+const API_KEY_ADVICE = "this client takes its key from apiKey or TENURE_API_KEY, not from `tenure login`";
 
 function holdersOf(problem: ProblemBody | undefined): string[] {
     return [...new Set(problem?.holders?.map(({ holder }) => holder))];
@@ -58,7 +59,8 @@ export function refusal(problem: ProblemBody): TenureError {
     const holders = holdersOf(problem);
     const more = holders.length > NAMED_HOLDERS ? " and others" : "";
     const heldBy = holders.length > 0 ? `; held by ${holders.slice(0, NAMED_HOLDERS).join(", ")}${more}` : "";
-    const message = `${field}${problem.detail} (${problem.code})${heldBy}`;
+    const advice = problem.code === "unauthenticated" ? `; ${API_KEY_ADVICE}` : "";
+    const message = `${field}${problem.detail} (${problem.code})${heldBy}${advice}`;
     return new (isBusy ? NotAcquired : TenureError)(problem.code, message, { problem });
 }
 

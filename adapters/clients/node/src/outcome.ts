@@ -61,7 +61,11 @@ export function outcomeOf({ status, headers, bytes }: Incoming, sent: number, ac
     }
     // A proxy would refuse the same credentials or the same size again.
     const kind = [401, 403, 413].includes(status) ? "rejected" : "failed";
-    return { kind, message: `status ${status}, and not an answer of Tenure` };
+    // Such as that of a port with TLS to a request without.
+    const text = type.startsWith("text/plain")
+        ? /^[ -~]{1,100}/.exec(bytes.toString("latin1", 0, 100))?.[0]
+        : undefined;
+    return { kind, message: `status ${status}${text ? `: ${text}` : ", and not an answer of Tenure"}` };
 }
 
 function outcomeOfProblem(problem: ProblemBody): Outcome {

@@ -1,7 +1,9 @@
 // Answers and clocks that real servers and machines give too rarely.
 import assert from "node:assert/strict";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import type { ClientRequest } from "node:http";
 import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -164,4 +166,27 @@ test("a lease that looks like a connection lock is adopted only if nobody else r
     assert((await adopt(10_000, 1)).held);
     assert((await adopt(30_000, 2)).held);
     assert.equal(pauses.length, 2);
+});
+
+test("a request without TLS or without an API key is told what it lacks", async (t) => {
+    const { urls } = await mock(t, ({ method, response }) => {
+        if (method === "GET") return problem(401, "unauthenticated");
+        response.writeHead(400, { "content-type": "text/plain" }).end("this port uses TLS: use https://\n");
+    });
+    const client = new Client({ urls, patience: 400 });
+    await assert.rejects(client.locked("a"), /TENURE_API_KEY/);
+    await assert.rejects(client.push("q", "x"), /status 400: this port uses TLS: use https:\/\/$/);
+});
+
+test("a certificate for another host is not blamed on its authority", async (t) => {
+    // Node.js marks the socket and fails the request in this way.
+    const { urls } = await mock(t, () => {});
+    const onRequest = (message: unknown) => {
+        const { request } = message as { request: ClientRequest };
+        Object.assign(request.socket!, { authorizationError: "ERR_TLS_CERT_ALTNAME_INVALID" });
+        request.destroy(new Error("it names one.example"));
+    };
+    subscribe("http.client.request.start", onRequest);
+    t.after(() => unsubscribe("http.client.request.start", onRequest));
+    await assert.rejects(new Client({ urls }).locked("a"), /use a host that it names. it names one.example$/);
 });

@@ -42,6 +42,7 @@ class Unavailable extends TenureError {
 exports.Unavailable = Unavailable;
 /** The most holders in a message. */
 const NAMED_HOLDERS = 3;
+const API_KEY_ADVICE = "this client takes its key from apiKey or TENURE_API_KEY, not from `tenure login`";
 function holdersOf(problem) {
     return [...new Set(problem?.holders?.map(({ holder }) => holder))];
 }
@@ -52,7 +53,8 @@ function refusal(problem) {
     const holders = holdersOf(problem);
     const more = holders.length > NAMED_HOLDERS ? " and others" : "";
     const heldBy = holders.length > 0 ? `; held by ${holders.slice(0, NAMED_HOLDERS).join(", ")}${more}` : "";
-    const message = `${field}${problem.detail} (${problem.code})${heldBy}`;
+    const advice = problem.code === "unauthenticated" ? `; ${API_KEY_ADVICE}` : "";
+    const message = `${field}${problem.detail} (${problem.code})${heldBy}${advice}`;
     return new (isBusy ? NotAcquired : TenureError)(problem.code, message, { problem });
 }
 /** Whether `error` has one of these codes. */

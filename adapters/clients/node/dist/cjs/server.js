@@ -87,7 +87,10 @@ function answerTo(request) {
             const distrust = request.socket?.authorizationError;
             if (!distrust)
                 return reject(error);
-            reject(new Untrusted(`its certificate is not trusted (${String(distrust)}): check ca or TENURE_CA`));
+            const reason = String(distrust);
+            const isForOtherHost = reason === "ERR_TLS_CERT_ALTNAME_INVALID";
+            const advice = isForOtherHost ? `use a host that it names. ${error.message}` : "check ca or TENURE_CA";
+            reject(new Untrusted(`its certificate is not trusted (${reason}): ${advice}`));
         });
         request.on("response", (response) => {
             const { statusCode: status = 0, headers } = response;

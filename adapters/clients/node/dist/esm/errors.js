@@ -27,6 +27,7 @@ export class Unavailable extends TenureError {
     }
 }
 const NAMED_HOLDERS = 3;
+const API_KEY_ADVICE = "this client takes its key from apiKey or TENURE_API_KEY, not from `tenure login`";
 function holdersOf(problem) {
     return [...new Set(problem?.holders?.map(({ holder }) => holder))];
 }
@@ -36,7 +37,8 @@ export function refusal(problem) {
     const holders = holdersOf(problem);
     const more = holders.length > NAMED_HOLDERS ? " and others" : "";
     const heldBy = holders.length > 0 ? `; held by ${holders.slice(0, NAMED_HOLDERS).join(", ")}${more}` : "";
-    const message = `${field}${problem.detail} (${problem.code})${heldBy}`;
+    const advice = problem.code === "unauthenticated" ? `; ${API_KEY_ADVICE}` : "";
+    const message = `${field}${problem.detail} (${problem.code})${heldBy}${advice}`;
     return new (isBusy ? NotAcquired : TenureError)(problem.code, message, { problem });
 }
 export function hasCode(error, ...codes) {

@@ -22,7 +22,10 @@ export function outcomeOf({ status, headers, bytes }, sent, accepted) {
     catch {
     }
     const kind = [401, 403, 413].includes(status) ? "rejected" : "failed";
-    return { kind, message: `status ${status}, and not an answer of Tenure` };
+    const text = type.startsWith("text/plain")
+        ? /^[ -~]{1,100}/.exec(bytes.toString("latin1", 0, 100))?.[0]
+        : undefined;
+    return { kind, message: `status ${status}${text ? `: ${text}` : ", and not an answer of Tenure"}` };
 }
 function outcomeOfProblem(problem) {
     const { code, status, retry_after_ms } = problem;
