@@ -129,7 +129,7 @@ export class Lease {
         return this.signal.reason;
     }
 
-    async renew(options: Pick<Request, "signal" | "patience" | "background">): Promise<void> {
+    async renew(options: Pick<Request, "signal" | "patience" | "background" | "doubtsUnauthenticated">): Promise<void> {
         const timeout = this.terms.ttl / 6;
         this.onRenewed(await this.send("", { method: "PATCH", isRenewal: true, timeout, ...options }));
     }
@@ -159,7 +159,8 @@ export class Lease {
     async #renewInBackground(): Promise<void> {
         this.#isRenewing = true;
         try {
-            await this.renew({ signal: this.#stopped.signal, patience: Infinity, background: true });
+            const { signal } = this.#stopped;
+            await this.renew({ signal, patience: Infinity, background: true, doubtsUnauthenticated: true });
         } catch (error) {
             if (this.holds()) this.lose(`its renewal failed: ${(error as Error).message}`, error);
         }

@@ -38,12 +38,14 @@ export function isFinal(outcome: Outcome): outcome is Final {
     return outcome.kind === "success" || outcome.kind === "refusal";
 }
 
-/** The unusual answers that are a success for a request. */
+/** The unusual answers that a request expects. */
 export interface Accepted {
     /** The status 202. */
     acceptsTicket?: boolean;
     /** A body that is not JSON. */
     acceptsBytes?: boolean;
+    /** `unauthenticated` counts only if all servers say so, because one that lags does not know a new API key. */
+    doubtsUnauthenticated?: boolean;
 }
 
 export function outcomeOf({ status, headers, bytes }: Incoming, sent: number, accepted: Accepted): Outcome {
@@ -53,7 +55,7 @@ export function outcomeOf({ status, headers, bytes }: Incoming, sent: number, ac
     const success = (body: unknown): Outcome => ({ kind: "success", answer: { body, sent, index: String(index) } });
     const json = (): unknown => JSON.parse(bytes.toString());
     try {
-        if (type.startsWith("application/problem+json")) return outcomeOfProblem(json() as ProblemBody);
+        if (type.startsWith("application/problem+json")) return outcomeOfProblem(json() as ProblemBody, accepted);
         if (status < 300 && type.startsWith("application/json")) return success(json());
         if (status < 300 && accepted.acceptsBytes && headers["request-id"]) return success(bytes);
     } catch {
@@ -68,10 +70,12 @@ export function outcomeOf({ status, headers, bytes }: Incoming, sent: number, ac
     return { kind, message: `status ${status}${text ? `: ${text}` : ", and not an answer of Tenure"}` };
 }
 
-function outcomeOfProblem(problem: ProblemBody): Outcome {
+function outcomeOfProblem(problem: ProblemBody, { doubtsUnauthenticated }: Accepted): Outcome {
     const { code, status, retry_after_ms } = problem;
     if (typeof code !== "string") throw new TypeError("a problem of Tenure has a code");
     if (code === "late") return { kind: "late", message: refusal(problem).message };
+    if (code === "unauthenticated" && doubtsUnauthenticated)
+        return { kind: "rejected", message: refusal(problem).message };
     // A key keeps its `quota` for a minute.
     if (code === "quota" || (status !== 429 && status < 500)) return { kind: "refusal", problem };
     return { kind: "failed", message: refusal(problem).message, retryAfter: retry_after_ms ?? undefined };

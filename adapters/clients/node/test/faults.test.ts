@@ -190,3 +190,14 @@ test("a certificate for another host is not blamed on its authority", async (t) 
     t.after(() => unsubscribe("http.client.request.start", onRequest));
     await assert.rejects(new Client({ urls }).locked("a"), /use a host that it names. it names one.example$/);
 });
+
+test("a lock is lost for its API key only if all servers refuse that", async (t) => {
+    const unknown = problem(401, "unauthenticated");
+    const lagging = await mock(t, ({ method }) => (method === "PATCH" ? unknown : GRANT));
+    const current = await mock(t, (_, count) => (count === 1 ? [200, { ttl_ms: 1500 }] : unknown));
+    const client = new Client({ urls: [lagging.urls, current.urls], logger: { warn() {} } });
+    const { signal } = await client.lock("a", { ttl: 1500 });
+    await once(signal, "abort");
+    assert.match(String(signal.reason), /unauthenticated/);
+    assert.equal(current.seen.length, 2);
+});

@@ -134,7 +134,8 @@ class Lease {
     async #renewInBackground() {
         this.#isRenewing = true;
         try {
-            await this.renew({ signal: this.#stopped.signal, patience: Infinity, background: true });
+            const { signal } = this.#stopped;
+            await this.renew({ signal, patience: Infinity, background: true, doubtsUnauthenticated: true });
         }
         catch (error) {
             if (this.holds())

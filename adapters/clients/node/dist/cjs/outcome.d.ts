@@ -32,12 +32,14 @@ export interface Attempt {
 }
 export declare const TIMEOUT: Failure;
 export declare function isFinal(outcome: Outcome): outcome is Final;
-/** The unusual answers that are a success for a request. */
+/** The unusual answers that a request expects. */
 export interface Accepted {
     /** The status 202. */
     acceptsTicket?: boolean;
     /** A body that is not JSON. */
     acceptsBytes?: boolean;
+    /** `unauthenticated` counts only if all servers say so, because one that lags does not know a new API key. */
+    doubtsUnauthenticated?: boolean;
 }
 export declare function outcomeOf({ status, headers, bytes }: Incoming, sent: number, accepted: Accepted): Outcome;
 /** The outcome of an attempt whose connection failed. */

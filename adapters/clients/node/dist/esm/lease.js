@@ -116,7 +116,8 @@ export class Lease {
     async #renewInBackground() {
         this.#isRenewing = true;
         try {
-            await this.renew({ signal: this.#stopped.signal, patience: Infinity, background: true });
+            const { signal } = this.#stopped;
+            await this.renew({ signal, patience: Infinity, background: true, doubtsUnauthenticated: true });
         }
         catch (error) {
             if (this.holds())
