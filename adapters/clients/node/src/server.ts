@@ -39,11 +39,11 @@ export class Server {
     /** When it last answered with a status below 500, unless it has since answered with another. */
     healthyAt = -Infinity;
     readonly #address: Address;
-    readonly #ca: string | undefined;
+    readonly #ca: () => string | undefined;
     /** The address with the port that has answered. */
     #known: URL | undefined;
 
-    constructor(address: Address, ca: string | undefined) {
+    constructor(address: Address, ca: () => string | undefined) {
         this.#address = address;
         this.#ca = ca;
     }
@@ -86,7 +86,7 @@ export class Server {
             port,
             auth,
             agent: agentFor(url, needsNewConnection),
-            ca: this.#ca,
+            ca: this.#ca(),
             method,
             path: url.pathname.replace(/\/+$/, "") + path,
             // Node.js adds no length to the body of a GET or DELETE.

@@ -4,7 +4,8 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import type { ClientRequest } from "node:http";
-import { type AddressInfo, createServer } from "node:net";
+import { Agent, type RequestOptions } from "node:https";
+import { type AddressInfo, type Socket, connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -113,6 +114,29 @@ test("a new API key in the file is used at once, and the last one while there is
     }
 });
 
+test("a new authority in the file is used at once, and the last one while there is none", async (t) => {
+    const folder = mkdtempSync(join(tmpdir(), "tenure-"));
+    t.after(() => rmSync(folder, { recursive: true }));
+    const [file, pem] = [join(folder, "ca.crt"), "-----BEGIN CERTIFICATE-----"];
+    const { urls } = await mock(t, () => [200, { item: "1" }]);
+    const trusted = new Set<unknown>();
+    t.mock.method(
+        Agent.prototype as unknown as { createConnection(options: RequestOptions): Socket },
+        "createConnection",
+        ({ ca, port }: RequestOptions) => {
+            trusted.add(ca);
+            return connect(Number(port), "127.0.0.1");
+        },
+    );
+    writeFileSync(file, `${pem} old`);
+    const client = new Client({ urls, ca: file });
+    for (const text of [`${pem} new`, ""]) {
+        writeFileSync(file, text);
+        await client.push("q", "x");
+    }
+    assert.deepEqual([...trusted], [`${pem} new`]);
+});
+
 test("locks without renewals and the withdrawal of a claim keep no program alive", async (t) => {
     const { urls } = await mock(t, ({ body }) => (body["mode"] ? GRANT : undefined));
     const program = `
@@ -194,9 +218,15 @@ test("a certificate for another host is not blamed on its authority", async (t) 
 test("a lock is lost for its API key only if all servers refuse that", async (t) => {
     const unknown = problem(401, "unauthenticated");
     const lagging = await mock(t, ({ method }) => (method === "PATCH" ? unknown : GRANT));
-    const current = await mock(t, (_, count) => (count === 1 ? [200, { ttl_ms: 1500 }] : unknown));
+    const suspend = suspender(t);
+    const current = await mock(t, (_, count) => {
+        if (count > 1) return unknown;
+        suspend(1_300_000); // so that the next renewal is due at once
+        return [200, { ttl_ms: 3_600_000 }];
+    });
     const client = new Client({ urls: [lagging.urls, current.urls], logger: { warn() {} } });
-    const { signal } = await client.lock("a", { ttl: 1500 });
+    const { signal } = await client.lock("a", { ttl: "1h" });
+    suspend(1_300_000);
     await once(signal, "abort");
     assert.match(String(signal.reason), /unauthenticated/);
     assert.equal(current.seen.length, 2);

@@ -59,7 +59,7 @@ class Server {
             port,
             auth,
             agent: (0, pool_js_1.agentFor)(url, needsNewConnection),
-            ca: this.#ca,
+            ca: this.#ca(),
             method,
             path: url.pathname.replace(/\/+$/, "") + path,
             // Node.js adds no length to the body of a GET or DELETE.

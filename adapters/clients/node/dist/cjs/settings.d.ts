@@ -32,7 +32,7 @@ export declare class Address extends URL {
 export interface Settings {
     urls: Address[];
     apiKey: () => string | undefined;
-    ca: string | undefined;
+    ca: () => string | undefined;
     zone: string | undefined;
     holder: string;
     patience: number;

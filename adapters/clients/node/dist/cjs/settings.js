@@ -31,7 +31,7 @@ function settingsOf(options, env) {
     if (addresses.length === 0)
         throw new TypeError("urls names no server");
     return {
-        urls: addresses.map((address) => urlOf(address, authority !== undefined, native !== undefined)),
+        urls: addresses.map((address) => urlOf(address, authority() !== undefined, native !== undefined)),
         apiKey: apiKeyOf(bare(apiKey ?? env["TENURE_API_KEY"])),
         ca: authority,
         zone: bare(zone ?? env["TENURE_ZONE"]),
@@ -69,32 +69,36 @@ function urlOf(address, hasAuthority, isNative) {
 }
 function authorityOf(ca) {
     if (ca === undefined)
-        return undefined;
+        return () => undefined;
     const isFile = typeof ca === "string" && !ca.includes(PEM);
-    const text = (isFile ? (0, node_fs_1.readFileSync)(ca) : Buffer.from(ca)).toString();
-    if (!text.includes(PEM))
-        throw new TypeError("ca holds no PEM certificate: a server has it at /ca.crt");
-    return text.trim();
+    return replaceable(() => {
+        const text = (isFile ? (0, node_fs_1.readFileSync)(ca) : Buffer.from(ca)).toString();
+        if (!text.includes(PEM))
+            throw new TypeError("ca holds no PEM certificate: a server has it at /ca.crt");
+        return text.trim();
+    });
 }
-/** A file is read for each request, so that an operator can replace the key while locks are held. */
 function apiKeyOf(given) {
     if (given === undefined)
         return () => undefined;
-    const read = () => {
+    return replaceable(() => {
         const key = given.startsWith("@") ? bare((0, node_fs_1.readFileSync)(given.slice(1), "utf8")) : given;
         // A server would ignore other text, and on loopback allow everything.
         if (key === undefined || !/^tnr_\w+$/.test(key))
             throw new TypeError("the API key is not one of Tenure's, which look like tnr_…");
         return key;
-    };
-    let key = read();
+    });
+}
+/** Reads a setting for each request, so that an operator can replace its file while locks are held. */
+function replaceable(read) {
+    let value = read();
     return () => {
         try {
-            key = read();
+            value = read();
         }
         catch {
-            // The file is being replaced: the last key serves meanwhile.
+            // The file is being replaced: the last value serves meanwhile.
         }
-        return key;
+        return value;
     };
 }

@@ -48,7 +48,7 @@ export class Server {
             port,
             auth,
             agent: agentFor(url, needsNewConnection),
-            ca: this.#ca,
+            ca: this.#ca(),
             method,
             path: url.pathname.replace(/\/+$/, "") + path,
             headers: body === undefined ? headers : { ...headers, "content-length": Buffer.byteLength(body) },

@@ -23,7 +23,7 @@ export function settingsOf(options, env) {
     if (addresses.length === 0)
         throw new TypeError("urls names no server");
     return {
-        urls: addresses.map((address) => urlOf(address, authority !== undefined, native !== undefined)),
+        urls: addresses.map((address) => urlOf(address, authority() !== undefined, native !== undefined)),
         apiKey: apiKeyOf(bare(apiKey ?? env["TENURE_API_KEY"])),
         ca: authority,
         zone: bare(zone ?? env["TENURE_ZONE"]),
@@ -60,29 +60,33 @@ function urlOf(address, hasAuthority, isNative) {
 }
 function authorityOf(ca) {
     if (ca === undefined)
-        return undefined;
+        return () => undefined;
     const isFile = typeof ca === "string" && !ca.includes(PEM);
-    const text = (isFile ? readFileSync(ca) : Buffer.from(ca)).toString();
-    if (!text.includes(PEM))
-        throw new TypeError("ca holds no PEM certificate: a server has it at /ca.crt");
-    return text.trim();
+    return replaceable(() => {
+        const text = (isFile ? readFileSync(ca) : Buffer.from(ca)).toString();
+        if (!text.includes(PEM))
+            throw new TypeError("ca holds no PEM certificate: a server has it at /ca.crt");
+        return text.trim();
+    });
 }
 function apiKeyOf(given) {
     if (given === undefined)
         return () => undefined;
-    const read = () => {
+    return replaceable(() => {
         const key = given.startsWith("@") ? bare(readFileSync(given.slice(1), "utf8")) : given;
         if (key === undefined || !/^tnr_\w+$/.test(key))
             throw new TypeError("the API key is not one of Tenure's, which look like tnr_…");
         return key;
-    };
-    let key = read();
+    });
+}
+function replaceable(read) {
+    let value = read();
     return () => {
         try {
-            key = read();
+            value = read();
         }
         catch {
         }
-        return key;
+        return value;
     };
 }
