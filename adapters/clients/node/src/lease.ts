@@ -35,6 +35,7 @@ export class Lease {
     #length: number;
     #isRevoked = false;
     #isRenewing = false;
+    #isClosed = false;
     #timer: NodeJS.Timeout | undefined;
     #registrations: (() => void)[] = [];
 
@@ -64,6 +65,11 @@ export class Lease {
         return this.#isRevoked;
     }
 
+    /** It counts as lost only because its client was closed. */
+    get isIntact(): boolean {
+        return this.#isClosed && this.untilLoss > 0;
+    }
+
     /** The time until another client may get the lock. */
     get left(): number {
         return this.#sent + this.#length * TRUSTED - now();
@@ -91,7 +97,7 @@ export class Lease {
         closed.throwIfAborted();
         if (this.#length === Infinity) return;
         this.#registrations = [onResume(() => this.#tick())];
-        if (this.terms.renews) this.#registrations.push(onAbort(closed, () => this.lose("its client was closed")));
+        if (this.terms.renews) this.#registrations.push(onAbort(closed, () => this.#onClosed()));
         this.#tick();
     }
 
@@ -107,8 +113,8 @@ export class Lease {
         this.stop();
         const loss = new LockLost(`the lock ${this.grant.lock} is lost: ${why}`, cause ? { cause } : {});
         const isExpected = !this.terms.renews && this.untilLoss <= 0;
+        this.#lost.abort(loss); // first, since a logger may block
         this.log.write(isExpected ? "debug" : "warn", loss.message);
-        this.#lost.abort(loss);
     }
 
     /** Sends a request with the grant's token. `verb` follows the lock's path. */
@@ -123,14 +129,20 @@ export class Lease {
         return this.signal.reason;
     }
 
-    async renew(options: Pick<Request, "signal" | "patience" | "background">): Promise<void> {
-        this.onRenewed(await this.send("", { method: "PATCH", timeout: this.terms.ttl / 6, ...options }));
+    async renew(options: Pick<Request, "signal" | "patience" | "background" | "doubtsUnauthenticated">): Promise<void> {
+        const timeout = this.terms.ttl / 6;
+        this.onRenewed(await this.send("", { method: "PATCH", isRenewal: true, timeout, ...options }));
     }
 
     onRenewed({ body, sent }: Answer<RenewedBody>): void {
         this.#sent = sent;
         this.#length = Math.min(body.ttl_ms, body.revoked_ms ?? Infinity);
         this.#isRevoked ||= typeof body.revoked_ms === "number";
+    }
+
+    #onClosed(): void {
+        this.#isClosed = true;
+        this.lose("its client was closed");
     }
 
     /** Does what is due, and sets the timer for the next renewal or the loss. */
@@ -147,7 +159,8 @@ export class Lease {
     async #renewInBackground(): Promise<void> {
         this.#isRenewing = true;
         try {
-            await this.renew({ signal: this.#stopped.signal, patience: Infinity, background: true });
+            const { signal } = this.#stopped;
+            await this.renew({ signal, patience: Infinity, background: true, doubtsUnauthenticated: true });
         } catch (error) {
             if (this.holds()) this.lose(`its renewal failed: ${(error as Error).message}`, error);
         }

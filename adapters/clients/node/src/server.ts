@@ -39,11 +39,11 @@ export class Server {
     /** When it last answered with a status below 500, unless it has since answered with another. */
     healthyAt = -Infinity;
     readonly #address: Address;
-    readonly #ca: string | undefined;
+    readonly #ca: () => string | undefined;
     /** The address with the port that has answered. */
     #known: URL | undefined;
 
-    constructor(address: Address, ca: string | undefined) {
+    constructor(address: Address, ca: () => string | undefined) {
         this.#address = address;
         this.#ca = ca;
     }
@@ -86,7 +86,7 @@ export class Server {
             port,
             auth,
             agent: agentFor(url, needsNewConnection),
-            ca: this.#ca,
+            ca: this.#ca(),
             method,
             path: url.pathname.replace(/\/+$/, "") + path,
             // Node.js adds no length to the body of a GET or DELETE.
@@ -111,7 +111,10 @@ function answerTo(request: http.ClientRequest): Promise<Incoming> {
         request.on("error", (error) => {
             const distrust = (request.socket as TLSSocket | null)?.authorizationError;
             if (!distrust) return reject(error);
-            reject(new Untrusted(`its certificate is not trusted (${String(distrust)}): check ca or TENURE_CA`));
+            const reason = String(distrust);
+            const isForOtherHost = reason === "ERR_TLS_CERT_ALTNAME_INVALID";
+            const advice = isForOtherHost ? `use a host that it names. ${error.message}` : "check ca or TENURE_CA";
+            reject(new Untrusted(`its certificate is not trusted (${reason}): ${advice}`));
         });
         request.on("response", (response) => {
             const { statusCode: status = 0, headers } = response;

@@ -1,8 +1,11 @@
 // Answers and clocks that real servers and machines give too rarely.
 import assert from "node:assert/strict";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
+import type { ClientRequest } from "node:http";
+import { Agent, type RequestOptions } from "node:https";
+import { type AddressInfo, type Socket, connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -111,6 +114,29 @@ test("a new API key in the file is used at once, and the last one while there is
     }
 });
 
+test("a new authority in the file is used at once, and the last one while there is none", async (t) => {
+    const folder = mkdtempSync(join(tmpdir(), "tenure-"));
+    t.after(() => rmSync(folder, { recursive: true }));
+    const [file, pem] = [join(folder, "ca.crt"), "-----BEGIN CERTIFICATE-----"];
+    const { urls } = await mock(t, () => [200, { item: "1" }]);
+    const trusted = new Set<unknown>();
+    t.mock.method(
+        Agent.prototype as unknown as { createConnection(options: RequestOptions): Socket },
+        "createConnection",
+        ({ ca, port }: RequestOptions) => {
+            trusted.add(ca);
+            return connect(Number(port), "127.0.0.1");
+        },
+    );
+    writeFileSync(file, `${pem} old`);
+    const client = new Client({ urls, ca: file });
+    for (const text of [`${pem} new`, ""]) {
+        writeFileSync(file, text);
+        await client.push("q", "x");
+    }
+    assert.deepEqual([...trusted], [`${pem} new`]);
+});
+
 test("locks without renewals and the withdrawal of a claim keep no program alive", async (t) => {
     const { urls } = await mock(t, ({ body }) => (body["mode"] ? GRANT : undefined));
     const program = `
@@ -148,4 +174,60 @@ test("each attempt of a change names the index of the last answer", async (t) =>
         ["0", "41", "42"],
     );
     assert.equal(seen[0]?.headers["idempotency-key"], seen[1]?.headers["idempotency-key"]);
+});
+
+test("a lease that looks like a connection lock is adopted only if nobody else renews it", async (t) => {
+    const { setTimeout } = globalThis;
+    const pauses: number[] = [];
+    t.mock.method(globalThis, "setTimeout", (callback: () => void, ms: number) =>
+        ms === 4000 ? (pauses.push(ms), setTimeout(callback, 1)) : setTimeout(callback, ms),
+    );
+    const adopt = async (ttl_ms: number, step: number) => {
+        const { urls } = await mock(t, (_, count) => [200, { ...GRANT[1], ttl_ms, renewal: count * step, held: true }]);
+        return new Client({ urls }).adopt("a", "t", { renew: false });
+    };
+    await assert.rejects(adopt(10_000, 2), { code: "not-leased", message: /ttl=connection/ });
+    assert((await adopt(10_000, 1)).held);
+    assert((await adopt(30_000, 2)).held);
+    assert.equal(pauses.length, 2);
+});
+
+test("a request without TLS or without an API key is told what it lacks", async (t) => {
+    const { urls } = await mock(t, ({ method, response }) => {
+        if (method === "GET") return problem(401, "unauthenticated");
+        response.writeHead(400, { "content-type": "text/plain" }).end("this port uses TLS: use https://\n");
+    });
+    const client = new Client({ urls, patience: 400 });
+    await assert.rejects(client.locked("a"), /TENURE_API_KEY/);
+    await assert.rejects(client.push("q", "x"), /status 400: this port uses TLS: use https:\/\/$/);
+});
+
+test("a certificate for another host is not blamed on its authority", async (t) => {
+    // Node.js marks the socket and fails the request in this way.
+    const { urls } = await mock(t, () => {});
+    const onRequest = (message: unknown) => {
+        const { request } = message as { request: ClientRequest };
+        Object.assign(request.socket!, { authorizationError: "ERR_TLS_CERT_ALTNAME_INVALID" });
+        request.destroy(new Error("it names one.example"));
+    };
+    subscribe("http.client.request.start", onRequest);
+    t.after(() => unsubscribe("http.client.request.start", onRequest));
+    await assert.rejects(new Client({ urls }).locked("a"), /use a host that it names. it names one.example$/);
+});
+
+test("a lock is lost for its API key only if all servers refuse that", async (t) => {
+    const unknown = problem(401, "unauthenticated");
+    const lagging = await mock(t, ({ method }) => (method === "PATCH" ? unknown : GRANT));
+    const suspend = suspender(t);
+    const current = await mock(t, (_, count) => {
+        if (count > 1) return unknown;
+        suspend(1_300_000); // so that the next renewal is due at once
+        return [200, { ttl_ms: 3_600_000 }];
+    });
+    const client = new Client({ urls: [lagging.urls, current.urls], logger: { warn() {} } });
+    const { signal } = await client.lock("a", { ttl: "1h" });
+    suspend(1_300_000);
+    await once(signal, "abort");
+    assert.match(String(signal.reason), /unauthenticated/);
+    assert.equal(current.seen.length, 2);
 });

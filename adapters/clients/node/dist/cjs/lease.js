@@ -22,6 +22,7 @@ class Lease {
     #length;
     #isRevoked = false;
     #isRenewing = false;
+    #isClosed = false;
     #timer;
     #registrations = [];
     /** `sent` is when the client first sent the claim. */
@@ -44,6 +45,10 @@ class Lease {
     }
     get isRevoked() {
         return this.#isRevoked;
+    }
+    /** It counts as lost only because its client was closed. */
+    get isIntact() {
+        return this.#isClosed && this.untilLoss > 0;
     }
     /** The time until another client may get the lock. */
     get left() {
@@ -70,7 +75,7 @@ class Lease {
             return;
         this.#registrations = [(0, time_js_1.onResume)(() => this.#tick())];
         if (this.terms.renews)
-            this.#registrations.push((0, abort_js_1.onAbort)(closed, () => this.lose("its client was closed")));
+            this.#registrations.push((0, abort_js_1.onAbort)(closed, () => this.#onClosed()));
         this.#tick();
     }
     /** Ends the renewals. */
@@ -86,8 +91,8 @@ class Lease {
         this.stop();
         const loss = new errors_js_1.LockLost(`the lock ${this.grant.lock} is lost: ${why}`, cause ? { cause } : {});
         const isExpected = !this.terms.renews && this.untilLoss <= 0;
+        this.#lost.abort(loss); // first, since a logger may block
         this.log.write(isExpected ? "debug" : "warn", loss.message);
-        this.#lost.abort(loss);
     }
     /** Sends a request with the grant's token. `verb` follows the lock's path. */
     send(verb, request) {
@@ -101,12 +106,17 @@ class Lease {
         return this.signal.reason;
     }
     async renew(options) {
-        this.onRenewed(await this.send("", { method: "PATCH", timeout: this.terms.ttl / 6, ...options }));
+        const timeout = this.terms.ttl / 6;
+        this.onRenewed(await this.send("", { method: "PATCH", isRenewal: true, timeout, ...options }));
     }
     onRenewed({ body, sent }) {
         this.#sent = sent;
         this.#length = Math.min(body.ttl_ms, body.revoked_ms ?? Infinity);
         this.#isRevoked ||= typeof body.revoked_ms === "number";
+    }
+    #onClosed() {
+        this.#isClosed = true;
+        this.lose("its client was closed");
     }
     /** Does what is due, and sets the timer for the next renewal or the loss. */
     #tick() {
@@ -124,7 +134,8 @@ class Lease {
     async #renewInBackground() {
         this.#isRenewing = true;
         try {
-            await this.renew({ signal: this.#stopped.signal, patience: Infinity, background: true });
+            const { signal } = this.#stopped;
+            await this.renew({ signal, patience: Infinity, background: true, doubtsUnauthenticated: true });
         }
         catch (error) {
             if (this.holds())

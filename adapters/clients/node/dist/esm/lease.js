@@ -14,6 +14,7 @@ export class Lease {
     #length;
     #isRevoked = false;
     #isRenewing = false;
+    #isClosed = false;
     #timer;
     #registrations = [];
     constructor(transport, grant, terms, sent) {
@@ -34,6 +35,9 @@ export class Lease {
     }
     get isRevoked() {
         return this.#isRevoked;
+    }
+    get isIntact() {
+        return this.#isClosed && this.untilLoss > 0;
     }
     get left() {
         return this.#sent + this.#length * TRUSTED - now();
@@ -57,7 +61,7 @@ export class Lease {
             return;
         this.#registrations = [onResume(() => this.#tick())];
         if (this.terms.renews)
-            this.#registrations.push(onAbort(closed, () => this.lose("its client was closed")));
+            this.#registrations.push(onAbort(closed, () => this.#onClosed()));
         this.#tick();
     }
     stop() {
@@ -72,8 +76,8 @@ export class Lease {
         this.stop();
         const loss = new LockLost(`the lock ${this.grant.lock} is lost: ${why}`, cause ? { cause } : {});
         const isExpected = !this.terms.renews && this.untilLoss <= 0;
-        this.log.write(isExpected ? "debug" : "warn", loss.message);
         this.#lost.abort(loss);
+        this.log.write(isExpected ? "debug" : "warn", loss.message);
     }
     send(verb, request) {
         return this.#transport.send({ ...request, path: lockPath(this.grant.lock) + verb, token: this.grant.token });
@@ -85,12 +89,17 @@ export class Lease {
         return this.signal.reason;
     }
     async renew(options) {
-        this.onRenewed(await this.send("", { method: "PATCH", timeout: this.terms.ttl / 6, ...options }));
+        const timeout = this.terms.ttl / 6;
+        this.onRenewed(await this.send("", { method: "PATCH", isRenewal: true, timeout, ...options }));
     }
     onRenewed({ body, sent }) {
         this.#sent = sent;
         this.#length = Math.min(body.ttl_ms, body.revoked_ms ?? Infinity);
         this.#isRevoked ||= typeof body.revoked_ms === "number";
+    }
+    #onClosed() {
+        this.#isClosed = true;
+        this.lose("its client was closed");
     }
     #tick() {
         clearTimeout(this.#timer);
@@ -107,7 +116,8 @@ export class Lease {
     async #renewInBackground() {
         this.#isRenewing = true;
         try {
-            await this.renew({ signal: this.#stopped.signal, patience: Infinity, background: true });
+            const { signal } = this.#stopped;
+            await this.renew({ signal, patience: Infinity, background: true, doubtsUnauthenticated: true });
         }
         catch (error) {
             if (this.holds())
