@@ -94,39 +94,6 @@ func (c *Client) WithLock(ctx context.Context, name string, work func(context.Co
 	return work(lockContext{both, lock}, lock)
 }
 
-// Adopt takes over a lock by the [Lock.Name] and [Lock.Token] that another
-// process got, and renews it unless it is static. It fails with [ErrLost] if
-// the lock has ended. The other process must no longer rely on the lock.
-func (c *Client) Adopt(ctx context.Context, name, token string) (*Lock, error) {
-	if err := checkNames(name); err != nil {
-		return nil, err
-	}
-	var state struct {
-		grant
-		Held bool
-	}
-	verify := &request{method: "POST", path: c.lockPath(name) + ":verify", token: token}
-	a, err := c.send(ctx, verify, &state)
-	if err != nil {
-		return nil, err
-	}
-	state.Token = token
-	l := newLease(ctx, c, &state.grant, &terms{isStatic: true, names: []string{name}}, a.sent)
-	l.mayHaveDelay = true
-	if !state.Held {
-		return nil, l.lost(errors.New("it had ended before its adoption"))
-	}
-	switch err := l.renew(ctx, c.patience); {
-	case err == nil:
-		l.renews = true
-	case hasCode(err, "not-held"):
-		return nil, l.lost(err)
-	case !hasCode(err, "not-leased"):
-		return nil, err
-	}
-	return l.start()
-}
-
 func checkNames(names ...string) error {
 	if len(names) == 0 {
 		return errors.New("tenure: a claim needs the name of a lock")

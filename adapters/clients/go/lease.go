@@ -28,6 +28,7 @@ type lease struct {
 	ttl        time.Duration // 0 for a static lock
 	sent       time.Duration // when the request was sent from which the lease counts
 	length     time.Duration
+	renewals   uint32 // how many the servers have counted, from any process
 	isRenewing bool
 	isRevoked  bool
 	timer      *time.Timer
@@ -153,6 +154,7 @@ func (l *lease) renew(ctx context.Context, patience time.Duration) error {
 	var renewed struct {
 		TTL     int64  `json:"ttl_ms"`
 		Revoked *int64 `json:"revoked_ms"`
+		Renewal uint32
 	}
 	r := l.request("PATCH", "")
 	r.patience, r.timeout = patience, l.ttl/6
@@ -162,7 +164,7 @@ func (l *lease) renew(ctx context.Context, patience time.Duration) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.ttl = fromMillis(renewed.TTL)
+	l.ttl, l.renewals = fromMillis(renewed.TTL), renewed.Renewal
 	l.sent, l.length = a.sent, l.ttl
 	if renewed.Revoked != nil {
 		l.isRevoked, l.length = true, min(l.ttl, fromMillis(*renewed.Revoked))

@@ -2,8 +2,10 @@ package tenure_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"runtime"
 	"strings"
@@ -94,6 +96,24 @@ func TestAdoption(t *testing.T) {
 		forceUnlock(t, lock)
 		_, err := heir.Adopt(ctx, first.Name(), first.Token())
 		expect(t, err, tenure.ErrLost)
+	}
+}
+
+func TestALockThatEndsWithAConnectionIsNotAdopted(t *testing.T) {
+	t.Parallel()
+	res := must(http.Post(server.URL+"/v1/locks/connected?ttl=connection", "", nil))
+	defer res.Body.Close()
+	var connected struct{ Token string }
+	expect(t, json.NewDecoder(res.Body).Decode(&connected), nil)
+	refusal := make(chan error)
+	go func() {
+		_, err := c.Adopt(ctx, "connected", connected.Token)
+		refusal <- err
+	}()
+	lookalike := must(c.Lock(ctx, t.Name(), tenure.TTL(10*time.Second), tenure.NoRenew()))
+	expect(t, must(c.Adopt(ctx, t.Name(), lookalike.Token())).Release(ctx), nil)
+	if err := <-refusal; !strings.Contains(fmt.Sprint(err), "ttl=connection") {
+		t.Fatal(err)
 	}
 }
 
