@@ -39,7 +39,7 @@ func (c *Client) Adopt(ctx context.Context, name, token string) (*Lock, error) {
 	}
 	switch err := l.takeOverRenewals(ctx); {
 	case err == nil:
-		l.renews = true
+		l.isStatic, l.renews = false, true
 	case hasCode(err, "not-held"):
 		return nil, l.lost(err)
 	case !hasCode(err, "not-leased"):

@@ -126,6 +126,6 @@ func (c *Client) withdraw(ctx context.Context, r *request) error {
 }
 
 func (r *request) asCleanup() *request {
-	r.isCleanup, r.patience = true, cleanupPatience
+	r.outlivesClose, r.patience = true, cleanupPatience
 	return r
 }

@@ -49,9 +49,9 @@ func New(config Config) (*Client, error) {
 
 // Close ends all waits with [ErrClosed], and closes the connections.
 //
-// Locks that are still held count as lost, so their contexts end. Close does
-// not release them, because their work may still be running: they end with
-// their ttl, unless another client adopts them.
+// Locks with a ttl count as lost, so their contexts end. Neither Close nor a
+// later [Lock.Release] frees them: they end with their ttl, unless another
+// client adopts them. Static locks stay held, and can still be released.
 func (c *Client) Close() error {
 	c.close()
 	for _, l := range c.leases.all() {

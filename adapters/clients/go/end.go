@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 )
 
 // A verb is a way to end a lease.
@@ -24,35 +25,62 @@ type ending struct {
 	err          error
 }
 
-func (e *ending) hasSucceeded() bool {
-	return e != nil && e.isDecided && e.err == nil
-}
-
 // end gives the lock back by v. If it is lost, the verb afterLoss gives back
-// what may be left of it.
+// what may be left of it. The context limits only how long the caller waits.
 func (l *Lock) end(ctx context.Context, v verb, body any, afterLoss verb) error {
 	ctx, cancel := l.stop(ctx)
 	defer cancel()
+	waited := make(chan struct{})
+	least := time.Now().Add(cleanupWait)
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(time.Until(least), func() { close(waited) }) })()
 	select {
 	case l.turn <- struct{}{}:
-		defer func() { <-l.turn }()
-	case <-ctx.Done():
+	case <-waited:
 		return contextError(ctx)
 	}
 	if err := l.Err(); errors.Is(err, ErrLost) {
+		defer func() { <-l.turn }()
 		l.abandon(ctx, afterLoss)
 		return err
 	}
+	result := make(chan error, 1)
+	go func() {
+		defer func() { <-l.turn }()
+		result <- l.endOnce(context.WithoutCancel(ctx), v, body)
+	}()
+	select {
+	case err := <-result:
+		return err
+	case <-waited:
+		return contextError(ctx)
+	}
+}
+
+// stop ends the lease. If that ends ctx, which then derives from the lock's own
+// context, it returns one that has only its values and its deadline.
+func (l *Lock) stop(ctx context.Context) (context.Context, context.CancelFunc) {
+	hadEnded := ctx.Err() != nil
+	l.lease.check()
+	l.lease.stop(ErrReleased)
+	if hadEnded || context.Cause(ctx) != ErrReleased {
+		return ctx, func() {}
+	}
+	if deadline, ok := ctx.Deadline(); ok {
+		return context.WithDeadline(context.WithoutCancel(ctx), deadline)
+	}
+	return context.WithoutCancel(ctx), func() {}
+}
+
+// endOnce sends the request for v, unless earlier calls decide its outcome.
+func (l *Lock) endOnce(ctx context.Context, v verb, body any) error {
 	c, e := l.lease.client, l.endings[v]
 	switch {
+	case v != done && l.hasEnded():
+		return nil
 	case e != nil && e.isDecided:
 		return e.err
-	case v == release && (l.endings[done].hasSucceeded() || l.endings[fail].hasSucceeded()):
-		return nil // these have released the lock
 	case v == done && (l.endings[release] != nil || l.endings[fail] != nil):
 		return fmt.Errorf("%w: an item cannot be done after Release or Fail", ErrReleased)
-	case v == fail && l.endings[done].hasSucceeded():
-		return fmt.Errorf("%w: the item is done", ErrReleased)
 	case e == nil:
 		e = &ending{key: c.newKey(), body: body, mayHaveEnded: len(l.endings) > 0}
 		l.endings[v] = e
@@ -62,23 +90,22 @@ func (l *Lock) end(ctx context.Context, v verb, body any, afterLoss verb) error 
 	return l.send(ctx, v, e)
 }
 
-// stop ends the lease, and returns the context in which to tell the servers.
-func (l *Lock) stop(ctx context.Context) (context.Context, context.CancelFunc) {
-	hadEnded := ctx.Err() != nil
-	l.lease.check()
-	l.lease.stop(ErrReleased)
-	switch {
-	case hadEnded:
-		return context.WithTimeout(context.WithoutCancel(ctx), cleanupWait)
-	case ctx.Err() != nil: // it derives from the lock's own context
-		ctx = context.WithoutCancel(ctx)
+// hasEnded reports whether any call has succeeded.
+func (l *Lock) hasEnded() bool {
+	for _, e := range l.endings {
+		if e.isDecided && e.err == nil {
+			return true
+		}
 	}
-	return context.WithCancel(ctx)
+	return false
 }
 
 func (l *Lock) send(ctx context.Context, v verb, e *ending) error {
 	r := l.lease.request(v.method, v.suffix)
-	r.key, r.body = e.key, e.body
+	r.key, r.body, r.outlivesClose = e.key, e.body, true
+	if v == release { // it is of no use after the lease
+		r.patience = min(l.lease.client.patience, max(l.lease.timeLeft(), firstTimeout))
+	}
 	var result struct{ Already bool }
 	_, err := l.lease.client.send(ctx, r, &result)
 	switch {
@@ -86,17 +113,17 @@ func (l *Lock) send(ctx context.Context, v verb, e *ending) error {
 		err = l.lease.lost(err)
 	case err != nil:
 		return err
-	case result.Already && !e.mayHaveEnded && !l.lease.hasRunOut():
+	case result.Already && !e.mayHaveEnded && l.lease.timeLeft() > 0:
 		err = l.lease.lost(errors.New("it had ended before its release"))
 	}
 	e.isDecided, e.err = true, err
 	return err
 }
 
-// abandon gives back what may be left of a lost lock, once. It leaves a lock
-// with a lock delay to run out, because a release would skip the delay.
+// abandon gives back what may be left of a lost lock, once. It leaves a lock to
+// run out if a release would skip its lock delay, or end it for an adopter.
 func (l *Lock) abandon(ctx context.Context, v verb) {
-	if l.endings[v] != nil || l.lease.mayHaveDelay {
+	if len(l.endings) > 0 || l.lease.mayHaveDelay || l.lease.isLeftByClose() {
 		return
 	}
 	c, r := l.lease.client, l.lease.request(v.method, v.suffix)
@@ -108,8 +135,8 @@ func (l *Lock) abandon(ctx context.Context, v verb) {
 	})
 }
 
-func (l *lease) hasRunOut() bool {
+func (l *lease) timeLeft() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.client.now() >= l.end()
+	return l.end() - l.client.now()
 }

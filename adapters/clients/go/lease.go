@@ -18,6 +18,7 @@ type lease struct {
 	client       *Client
 	name, token  string
 	fence        uint64
+	isStatic     bool
 	isExclusive  bool
 	mayHaveDelay bool // a lock delay
 	renews       bool
@@ -36,7 +37,7 @@ type lease struct {
 
 func newLease(ctx context.Context, c *Client, g *grant, t *terms, sent time.Duration) *lease {
 	l := &lease{client: c, name: g.Lock, token: g.Token, fence: g.Fence, sent: sent, length: forever}
-	l.isExclusive, l.mayHaveDelay = t.isExclusive, t.lockDelay > 0
+	l.isStatic, l.isExclusive, l.mayHaveDelay = t.isStatic, t.isExclusive, t.lockDelay > 0
 	if !t.isStatic {
 		l.ttl, l.length, l.renews = t.ttl, t.ttl, t.renews
 	}
@@ -80,8 +81,10 @@ func (l *lease) isOld(couldWait bool) bool {
 
 // start hands the lease to the program.
 func (l *lease) start() (*Lock, error) {
-	l.client.leases.add(l)
-	l.tick()
+	if l.length < forever {
+		l.client.leases.add(l)
+		l.tick()
+	}
 	if err := l.check(); err != nil {
 		return nil, err
 	}
@@ -98,7 +101,7 @@ func (l *lease) check() error {
 	l.mu.Unlock()
 	switch {
 	case l.ctx.Err() != nil:
-	case l.client.life.Err() != nil:
+	case l.isLeftByClose():
 		l.lose(ErrClosed)
 	case isDue && isRevoked:
 		l.lose(errors.New("an operator revoked it"))
@@ -108,6 +111,12 @@ func (l *lease) check() error {
 		l.lose(errors.New("its time is over"))
 	}
 	return context.Cause(l.ctx)
+}
+
+// isLeftByClose reports whether the client has left the lease to run out, or to
+// be adopted. A static lock needs no client.
+func (l *lease) isLeftByClose() bool {
+	return !l.isStatic && l.client.life.Err() != nil
 }
 
 // tick does what is due, and sets the timer for what is next.

@@ -51,8 +51,10 @@ func (l *Lock) Revoked() bool {
 //
 // It fails with [ErrLost] if the lock was lost before, and then returns within
 // about a second. After [ErrUnavailable] it can be called again; otherwise the
-// lock ends with its ttl. If ctx has ended already, Release still tries for a
-// second, so it can be deferred with any context.
+// lock ends with its ttl.
+//
+// The context limits only how long Release waits, and not below a second: the
+// request goes on in the background. So it can be deferred with any context.
 func (l *Lock) Release(ctx context.Context) error {
 	return l.end(ctx, release, nil, release)
 }

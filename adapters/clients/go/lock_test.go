@@ -88,7 +88,7 @@ func TestAdoption(t *testing.T) {
 		suspend := tenure.Suspendable(heir)
 		first := must(old.Lock(ctx, t.Name()+name, option))
 		old.Close()
-		expect(t, first.Err(), tenure.ErrLost)
+		equal(t, errors.Is(first.Err(), tenure.ErrLost), name == "lease")
 		lock := must(heir.Adopt(ctx, first.Name(), first.Token()))
 		equal(t, lock.Fence(), first.Fence())
 		suspend(48 * time.Hour)
@@ -242,5 +242,5 @@ func TestAnItemEndsInOneWay(t *testing.T) {
 	expect(t, item.Done(item.Context()), nil)
 	expect(t, item.Release(ctx), nil)
 	expect(t, item.Done(ctx), nil)
-	expect(t, item.Fail(ctx, nil), tenure.ErrReleased)
+	expect(t, item.Fail(ctx, nil), nil)
 }

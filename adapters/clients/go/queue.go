@@ -89,13 +89,16 @@ func (c *Client) Take(ctx context.Context, queue string, options ...Option) (*It
 }
 
 // Done removes the item from its queue. It fails with [ErrLost] if a worker may
-// get the item again. After [ErrUnavailable] it can be called again.
+// get the item again, and with [ErrReleased] after [Item.Fail] or [Lock.Release].
+// After [ErrUnavailable] or the error of ctx, the item may have been removed:
+// call Done again to find out.
 func (i *Item) Done(ctx context.Context) error {
 	return i.end(ctx, done, nil, fail)
 }
 
 // Fail reports a failed attempt, so the item is tried again later. The item
-// keeps the text of reason, which may be nil. The errors are those of [Item.Done].
+// keeps the text of reason, which may be nil. Like [Lock.Release], it does nothing
+// after the item has been ended successfully, so it can be deferred.
 func (i *Item) Fail(ctx context.Context, reason error) error {
 	fields := map[string]any{}
 	if reason != nil {

@@ -54,7 +54,7 @@ type request struct {
 	timeout       time.Duration // the first timeout, if it is shorter than usual
 	poll          time.Duration // how long a server may hold a long poll
 	acceptsTicket bool          // 202 is an answer
-	isCleanup     bool          // it goes on after the client is closed
+	outlivesClose bool          // it goes on after the client is closed
 
 	wasSent atomic.Bool // a server may have received an attempt
 }
@@ -132,7 +132,7 @@ func (t *transport) noteIndex(res *response) uint64 {
 func (t *transport) send(ctx context.Context, r *request, result any) (*answer, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil) // closes the attempts that are still open
-	if !r.isCleanup {
+	if !r.outlivesClose {
 		if t.life.Err() != nil {
 			return nil, ErrClosed
 		}
