@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 )
 
 var (
@@ -56,9 +57,10 @@ func (c *call) attempt(ctx context.Context, s *server, index uint64) (*answer, e
 
 func (c *call) exchange(ctx context.Context, index uint64) (e exchange, err error) {
 	r := c.r
-	e = exchange{method: r.method, path: r.path, header: c.t.header(), onSent: func() { r.wasSent.Store(true) }}
+	e = exchange{method: r.method, path: r.path, header: c.t.header(), onSend: func() { r.wasSent.Store(true) }}
 	set := func(name, value string) {
-		if value != "" {
+		// Such as the line end after a token from a file, which no header may contain.
+		if value = strings.Join(strings.FieldsFunc(value, unicode.IsControl), " "); value != "" {
 			e.header.Set(name, value)
 		}
 	}

@@ -21,7 +21,7 @@ func TestAReleaseAfterCloseLeavesALeaseToItsAdopter(t *testing.T) {
 func TestAStaticLockIsReleasedAfterClose(t *testing.T) {
 	client := server.Client(t)
 	own := must(client.Lock(ctx, t.Name(), tenure.Static()))
-	adopted := must(client.Adopt(ctx, "bequest", must(c.Lock(ctx, "bequest", tenure.Static())).Token()))
+	adopted := must(client.Adopt(ctx, "bequest", must(c.Lock(ctx, "bequest", tenure.Static())).Token()+"\n"))
 	client.Close()
 	for _, lock := range []*tenure.Lock{own, adopted} {
 		expect(t, lock.Release(ctx), nil)
@@ -31,7 +31,7 @@ func TestAStaticLockIsReleasedAfterClose(t *testing.T) {
 
 func TestAReleaseOutlastsAContextThatEndsDuringIt(t *testing.T) {
 	short, cancel := context.WithCancel(ctx)
-	m := newMock(t, ok(granted), func(w http.ResponseWriter, r *http.Request) { cancel(); hangUp(w, r) }, ok(`{}`))
+	m := newMock(t, ok(granted), func(w http.ResponseWriter, r *http.Request) { cancel(); refuse(503, "no-quorum")(w, r) }, ok(`{}`))
 	expect(t, must(clientOf(t, 0, m).Lock(ctx, "a")).Release(short), nil)
 }
 
@@ -41,7 +41,7 @@ func TestAReleaseReturnsAtItsDeadlineAndGoesOn(t *testing.T) {
 	m := newMock(t, ok(granted), func(w http.ResponseWriter, r *http.Request) {
 		select {
 		case <-returned:
-			hangUp(w, r)
+			refuse(503, "no-quorum")(w, r)
 		case <-r.Context().Done():
 		}
 	}, ok(`{}`))

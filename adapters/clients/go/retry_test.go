@@ -115,7 +115,7 @@ func TestAnOldKeyIsNotSent(t *testing.T) {
 	suspends := make(chan func(time.Duration), 1)
 	pause := func(w http.ResponseWriter, r *http.Request) {
 		(<-suspends)(50 * time.Second)
-		hangUp(w, r)
+		refuse(503, "no-quorum")(w, r)
 	}
 	m := newMock(t, ok(granted), pause, refuse(409, "not-held"))
 	client := clientOf(t, time.Hour, m)

@@ -2,84 +2,115 @@ package tenure
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
-	"maps"
+	"io"
 	"net/http"
+	"net/http/httptrace"
 	"sync"
 	"sync/atomic"
 	"syscall"
 )
 
+const maxBody = 64 << 20
+
 // A server is one of the addresses that the client knows.
 type server struct {
 	address
-	first, second *pool                // for the port, and for the fallback if there is one
-	known         atomic.Pointer[pool] // the one at which Tenure has answered
-	answered      atomic.Int64         // the time of the last sign of health
+	pool     *http.Transport
+	unpooled *http.Transport // opens a connection for each request
+	httpPort atomic.Int64    // the port at which Tenure has answered, or 0
+	answered atomic.Int64    // the time of the last sign of health
+	isClosed atomic.Bool
 
 	mu    sync.Mutex
 	probe *probe // the check that is running
 }
 
+// An exchange is one HTTP request.
+type exchange struct {
+	method, path string
+	header       http.Header
+	body         []byte
+	needsNewConn bool
+	onSend       func() // if not nil, called just before the request is written
+}
+
+// A response is a whole HTTP response.
+type response struct {
+	status int
+	header http.Header
+	body   []byte
+}
+
 func newServer(a address, config *tls.Config) *server {
-	if a.scheme == "https" {
-		config = config.Clone()
-		config.ServerName = a.host
-	} else {
-		config = nil
-	}
-	s := &server{address: a, first: &pool{hostPort: a.hostPort(a.port), tls: config}}
-	if a.fallback != 0 {
-		s.second = &pool{hostPort: a.hostPort(a.fallback), tls: config}
-	}
+	s := &server{address: a, pool: newPool(config), unpooled: newPool(config)}
+	s.unpooled.DisableKeepAlives = true
 	return s
 }
 
 func (s *server) String() string {
-	p := s.known.Load()
-	if p == nil {
-		p = s.first
-	}
-	return s.scheme + "://" + p.hostPort
+	return s.scheme + "://" + s.hostPort(cmp.Or(int(s.httpPort.Load()), s.port))
 }
 
 // roundTrip sends a request to the HTTP port, which it finds if necessary.
 func (s *server) roundTrip(ctx context.Context, e exchange) (*response, error) {
-	if p := s.known.Load(); p != nil {
-		return s.roundTripAt(ctx, p, e)
+	if port := s.httpPort.Load(); port != 0 {
+		return s.roundTripAt(ctx, int(port), e)
 	}
-	res, err := s.roundTripAt(ctx, s.first, e)
+	res, err := s.roundTripAt(ctx, s.port, e)
 	isGuess := s.fallback > s.port // the user has not named the first port
-	if s.second == nil || err != errNotHTTP && !(isGuess && isRefused(err)) {
+	if s.fallback == 0 || !errors.Is(err, errNotHTTP) && !(isGuess && isRefused(err)) {
 		return res, err
 	}
-	res, second := s.roundTripAt(ctx, s.second, e)
-	if second == errNotHTTP || isRefused(second) {
+	res, second := s.roundTripAt(ctx, s.fallback, e)
+	if errors.Is(second, errNotHTTP) || isRefused(second) {
 		return nil, err
 	}
 	return res, second
 }
 
-func (s *server) roundTripAt(ctx context.Context, p *pool, e exchange) (*response, error) {
-	req, err := http.NewRequest(e.method, s.scheme+"://"+p.hostPort+s.prefix+e.path, bytes.NewReader(e.body))
+// roundTripAt follows no redirect. If ctx ends, it closes the connection.
+func (s *server) roundTripAt(ctx context.Context, port int, e exchange) (_ *response, err error) {
+	if e.onSend != nil {
+		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { e.onSend() }})
+	}
+	req, err := http.NewRequestWithContext(ctx, e.method, s.scheme+"://"+s.hostPort(port)+s.prefix+e.path, bytes.NewReader(e.body))
 	if err != nil {
 		return nil, invalidRequest{err}
 	}
-	maps.Copy(req.Header, e.header)
-	res, err := p.roundTrip(ctx, req, e)
-	if err == nil && res.header.Get("Lock-Index") != "" {
-		s.known.Store(p)
+	req.Header = e.header
+	defer func() {
+		// What broke this connection has probably broken the idle ones too.
+		if err != nil && ctx.Err() != context.Canceled || s.isClosed.Load() {
+			s.pool.CloseIdleConnections()
+		}
+	}()
+	pool := s.pool
+	if e.needsNewConn {
+		pool = s.unpooled
 	}
-	return res, err
+	res, err := pool.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	defer res.Body.Close()
+	body, err := io.ReadAll(http.MaxBytesReader(nil, res.Body, maxBody))
+	if err != nil {
+		return nil, err
+	}
+	if res.Header.Get("Lock-Index") != "" {
+		s.httpPort.Store(int64(port))
+	}
+	return &response{res.StatusCode, res.Header, body}, nil
 }
 
+// close closes the idle connections, and from now on each one after its use.
 func (s *server) close() {
-	s.first.close()
-	if s.second != nil {
-		s.second.close()
-	}
+	s.isClosed.Store(true)
+	s.pool.CloseIdleConnections()
 }
 
 // An invalidRequest cannot be written as HTTP.

@@ -10,6 +10,7 @@ const (
 	checkInterval = 2 * time.Second
 	firstConnAge  = 5 * time.Second
 	maxConnAge    = 20 * time.Second
+	handoverTime  = 50 * time.Millisecond // for which a claim has both connections
 )
 
 // errReplace asks for another attempt at the same server, on a new connection.
@@ -88,8 +89,8 @@ func (c *call) open(ctx context.Context, s *server, e exchange) (_ <-chan outcom
 	if closeOld == nil {
 		closeOld = func() {}
 	}
-	onSent := e.onSent
-	e.onSent = func() { onSent(); closeOld() }
+	onSend := e.onSend
+	e.onSend = func() { onSend(); time.AfterFunc(handoverTime, closeOld) }
 	ctx, cancel := context.WithCancel(ctx)
 	outcomes, ended := make(chan outcome, 1), make(chan struct{})
 	go func() {

@@ -1,0 +1,62 @@
+package tenure
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
+	"time"
+)
+
+const (
+	maxIdle     = 32
+	maxIdleTime = 50 * time.Second // a server closes a connection after 60 s
+)
+
+var errNotHTTP = errors.New("its answer is not HTTP: check the port")
+
+// newPool returns a pool of HTTP/1.1 connections, which uses no proxy.
+//
+// It repeats a read or a request with a key if a reused connection breaks. That
+// is safe: the copy has the same Idempotency-Key and Sent-After.
+func newPool(config *tls.Config) *http.Transport {
+	plain := &net.Dialer{Timeout: maxTimeout} // a dial outlives its request
+	secure := &tls.Dialer{NetDialer: plain, Config: config}
+	return &http.Transport{
+		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			return expectHTTP(plain.DialContext(ctx, network, address))
+		},
+		DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			return expectHTTP(secure.DialContext(ctx, network, address))
+		},
+		MaxIdleConnsPerHost: maxIdle,
+		IdleConnTimeout:     maxIdleTime,
+		DisableCompression:  true,
+	}
+}
+
+// An httpConn fails if its first byte cannot begin a response. A server's native
+// port sends no whole line, for which [http.Transport] would wait.
+type httpConn struct {
+	net.Conn
+	isChecked bool
+}
+
+func expectHTTP(c net.Conn, err error) (net.Conn, error) {
+	if err != nil {
+		return nil, err
+	}
+	return &httpConn{Conn: c}, nil
+}
+
+func (c *httpConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 && !c.isChecked {
+		if p[0] != 'H' {
+			return 0, errNotHTTP
+		}
+		c.isChecked = true
+	}
+	return n, err
+}
