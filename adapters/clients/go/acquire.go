@@ -36,9 +36,9 @@ func (c *Client) LockAll(ctx context.Context, names []string, options ...Option)
 	if err := checkNames(names...); err != nil {
 		return nil, err
 	}
-	t.names = slices.Clone(names)
+	t.names = slices.Compact(slices.Sorted(slices.Values(names)))
 	path := c.lockPath(names[0])
-	if len(names) > 1 {
+	if len(t.names) > 1 {
 		path = c.root + "/locks"
 		t.moveToParts()
 	}
@@ -54,7 +54,7 @@ func (t *terms) moveToParts() {
 	}
 	var parts []map[string]any
 	for _, name := range t.names {
-		part := map[string]any{"lock": name}
+		part := map[string]any{"lock": nameText(name)}
 		for _, field := range own {
 			part[field] = t.fields[field]
 		}
@@ -79,7 +79,8 @@ func (c *Client) WithLock(ctx context.Context, name string, work func(context.Co
 			err = errors.Join(err, ended)
 		}
 	}()
-	both, cancel := context.WithCancelCause(lock.Context())
+	bound := append([]*lease{lock.lease}, boundLeases(ctx)...)
+	both, cancel := context.WithCancelCause(context.WithValue(lock.Context(), boundKey{}, bound))
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() {
 		if ctx.Err() == context.Canceled { // a deadline has its own error
@@ -101,26 +102,6 @@ func checkNames(names ...string) error {
 	for _, name := range names {
 		if name == "" || !utf8.ValidString(name) {
 			return fmt.Errorf("tenure: the name %q must be UTF-8, and not empty", name)
-		}
-	}
-	return nil
-}
-
-// heldKey finds the lease of a lock in its context, and in all derived ones.
-type heldKey struct {
-	client *Client
-	name   string
-}
-
-// checkNesting refuses a wait for a lock that the caller holds itself.
-func (c *Client) checkNesting(ctx context.Context, t *terms) error {
-	if t.wait == 0 {
-		return nil
-	}
-	for _, name := range t.names {
-		l, ok := ctx.Value(heldKey{c, name}).(*lease)
-		if ok && (t.isExclusive || l.isExclusive) && l.check() == nil {
-			return fmt.Errorf("%w: %s is claimed under its own context: pass the lock to the inner call", ErrDeadlock, name)
 		}
 	}
 	return nil

@@ -24,7 +24,9 @@ func (c *Client) Adopt(ctx context.Context, name, token string) (*Lock, error) {
 	}
 	var state struct {
 		grant
-		Held bool
+		Held    bool
+		Mode    string
+		Permits int
 	}
 	verify := &request{method: "POST", path: c.lockPath(name) + ":verify", token: token}
 	a, err := c.send(ctx, verify, &state)
@@ -32,7 +34,8 @@ func (c *Client) Adopt(ctx context.Context, name, token string) (*Lock, error) {
 		return nil, err
 	}
 	state.Token = token
-	l := newLease(ctx, c, &state.grant, &terms{isStatic: true, names: []string{name}}, a.sent)
+	t := &terms{isStatic: true, isExclusive: state.Mode == "exclusive", permits: state.Permits, names: []string{name}}
+	l := newLease(ctx, c, &state.grant, t, a.sent)
 	l.mayHaveDelay = true
 	if !state.Held {
 		return nil, l.lost(errors.New("it had ended before its adoption"))

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"strconv"
 	"strings"
@@ -34,7 +35,8 @@ func (status foreignAnswer) Error() string {
 }
 
 // attempt sends the request once. A refusal has both an answer and an error.
-func (c *call) attempt(ctx context.Context, s *server, index uint64) (*answer, error) {
+func (c *call) attempt(ctx context.Context, at int, index uint64) (*answer, error) {
+	s := c.t.servers[at]
 	e, err := c.exchange(ctx, index)
 	if err != nil {
 		return nil, invalidRequest{fmt.Errorf("tenure: encoding the request: %w", err)}
@@ -69,7 +71,7 @@ func (c *call) exchange(ctx context.Context, index uint64) (e exchange, err erro
 	if isRelease := r.method == "DELETE" && r.token != ""; r.key.text != "" && !isRelease {
 		set("Sent-After", strconv.FormatUint(index, 10))
 	}
-	if c.t.traceparent != nil {
+	if c.t.traceparent != nil && !r.isRenewal {
 		set("Traceparent", c.t.traceparent(ctx))
 	}
 	body := r.body
@@ -86,8 +88,11 @@ func (c *call) exchange(ctx context.Context, index uint64) (e exchange, err erro
 // roundTrip is the attempt of a request that does not wait for a lock.
 func (c *call) roundTrip(ctx context.Context, s *server, e exchange) (*response, error) {
 	began := c.t.now()
-	ctx, cancel := context.WithTimeout(ctx, min(c.r.poll+c.timeout, c.deadline-began))
-	defer cancel()
+	if !c.r.isRenewal { // whose attempts outlast their timeout
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, min(c.r.poll+c.timeout, c.deadline-began))
+		defer cancel()
+	}
 	res, err := s.roundTrip(ctx, e)
 	if err != nil && ctx.Err() != nil {
 		return nil, errTimeout
@@ -114,7 +119,9 @@ func (c *call) read(ctx context.Context, res *response, sent time.Duration) (*an
 	}
 	a := &answer{body: res.body, sent: sent, index: c.t.noteIndex(res), retryAfter: fromMillis(body.RetryAfter)}
 	for _, warning := range body.Warnings {
-		c.t.warn(ctx, warning)
+		if c.t.isNewWarning(warning) {
+			c.log(ctx, slog.LevelWarn, "tenure: the server warns", "warning", warning)
+		}
 	}
 	if isRefusal {
 		body.Error.Status = res.status

@@ -20,6 +20,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"regexp"
 	"strings"
 )
 
@@ -81,10 +82,19 @@ func (c *Client) Request(ctx context.Context, method, path string, body, result 
 
 // lockPath returns the address of a lock.
 func (c *Client) lockPath(name string) string {
-	if name == "." || name == ".." { // proxies would remove these segments
-		name = Quote(name)
+	return c.root + "/locks/" + escape(nameText(name))
+}
+
+// Proxies would remove the paths . and .., and a server would read a Redis hash
+// tag, as in {tenant}:7, as pairs.
+var needsQuotes = regexp.MustCompile(`^(\.\.?$|\{[^=:"'}\s]+\})`)
+
+// nameText returns the name of a lock in Tenure's syntax.
+func nameText(name string) string {
+	if needsQuotes.MatchString(name) {
+		return Quote(name)
 	}
-	return c.root + "/locks/" + escape(name)
+	return name
 }
 
 // escape encodes text for a path or a query. Unlike [url.PathEscape], it also

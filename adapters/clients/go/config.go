@@ -53,7 +53,8 @@ type Config struct {
 	Logger *slog.Logger
 
 	// Traceparent returns the W3C traceparent of a call's context, or "".
-	// The servers' logs name the request by its trace ID.
+	// The servers' logs name the request by its trace ID. It is not called for
+	// renewals.
 	Traceparent func(context.Context) string
 
 	isNative bool // URLs come from TENURE_ENDPOINTS, which names native ports

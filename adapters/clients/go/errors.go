@@ -24,8 +24,8 @@ var (
 	// patience. The request may have taken effect.
 	ErrUnavailable = errors.New("tenure: unavailable")
 
-	// ErrDeadlock means that a call would wait for a lock under that lock's own
-	// context. Locks are not re-entrant.
+	// ErrDeadlock means that a claim without a [Wait] would wait for a lock under
+	// that lock's own context. Locks are not re-entrant.
 	ErrDeadlock = errors.New("tenure: deadlock")
 
 	// ErrClosed means that the client is closed.

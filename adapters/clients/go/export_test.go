@@ -12,3 +12,11 @@ func Suspendable(c *Client) (suspend func(time.Duration)) {
 	c.now = func() time.Duration { return uptime() + time.Duration(slept.Load()) }
 	return func(d time.Duration) { slept.Add(int64(d)) }
 }
+
+// Renew sends a renewal with this first timeout.
+func Renew(l *Lock, timeout time.Duration) error {
+	l.lease.mu.Lock()
+	l.lease.ttl, l.lease.renews = 6*timeout, false
+	l.lease.mu.Unlock()
+	return l.lease.renew(l.Context(), 50*timeout)
+}

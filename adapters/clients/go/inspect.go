@@ -17,6 +17,7 @@ const pollTime = 5 * time.Second
 type State struct {
 	Holders []Holder
 	Waiting int    // the number of claims in its queue
+	Delayed bool   // it has no holder, but its lock delay keeps claims out
 	Value   string // the text that was last written on it
 
 	writer uint64 // the fencing token of the holder that wrote the value
@@ -50,6 +51,7 @@ func (c *Client) inspect(ctx context.Context, name string) (_ State, index uint6
 		return State{}, 0, err
 	}
 	var body struct {
+		State   string
 		Holders []Holder
 		Waiting int
 		Written struct {
@@ -61,7 +63,7 @@ func (c *Client) inspect(ctx context.Context, name string) (_ State, index uint6
 	if err != nil {
 		return State{}, 0, err
 	}
-	return State{body.Holders, body.Waiting, body.Written.Value, body.Written.Fence}, a.index, nil
+	return State{body.Holders, body.Waiting, body.State == "delayed", body.Written.Value, body.Written.Fence}, a.index, nil
 }
 
 // watch yields a view of a lock's state whenever that view changes.
@@ -79,7 +81,7 @@ func watch[T any](ctx context.Context, c *Client, name string, view func(State) 
 				return
 			}
 			last = next
-			path := fmt.Sprintf("%s/events?lock=%s&since=%d&wait=%s", c.root, escape(name), index, millis(pollTime))
+			path := fmt.Sprintf("%s/events?lock=%s&since=%d&wait=%s", c.root, escape(nameText(name)), index, millis(pollTime))
 			if _, err := c.send(ctx, &request{method: "GET", path: path, poll: pollTime}, nil); err != nil {
 				yield(none, err)
 				return

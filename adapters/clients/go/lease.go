@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"runtime"
 	"sync"
 	"time"
@@ -20,6 +21,7 @@ type lease struct {
 	fence        uint64
 	isStatic     bool
 	isExclusive  bool
+	permits      int  // of a semaphore
 	mayHaveDelay bool // a lock delay
 	renews       bool
 	ctx          context.Context // ends with a loss or a release
@@ -36,7 +38,7 @@ type lease struct {
 }
 
 func newLease(ctx context.Context, c *Client, g *grant, t *terms, sent time.Duration) *lease {
-	l := &lease{client: c, name: g.Lock, token: g.Token, fence: g.Fence, sent: sent, length: forever}
+	l := &lease{client: c, name: g.Lock, token: g.Token, fence: g.Fence, permits: t.permits, sent: sent, length: forever}
 	l.isStatic, l.isExclusive, l.mayHaveDelay = t.isStatic, t.isExclusive, t.lockDelay > 0
 	if !t.isStatic {
 		l.ttl, l.length, l.renews = t.ttl, t.ttl, t.renews
@@ -44,11 +46,7 @@ func newLease(ctx context.Context, c *Client, g *grant, t *terms, sent time.Dura
 	if g.Remaining != nil {
 		l.length = min(l.length, fromMillis(*g.Remaining))
 	}
-	ctx = context.WithoutCancel(ctx)
-	for _, name := range t.names {
-		ctx = context.WithValue(ctx, heldKey{c, name}, l)
-	}
-	l.ctx, l.cancel = context.WithCancelCause(ctx)
+	l.ctx, l.cancel = context.WithCancelCause(l.mark(ctx, t.names))
 	return l
 }
 
@@ -145,11 +143,7 @@ func (l *lease) tick() {
 
 // keepAlive repeats one renewal until it is answered or the lock is lost.
 func (l *lease) keepAlive() {
-	// Without the values of the claim's context: its trace ended long ago.
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	defer context.AfterFunc(l.ctx, cancel)()
-	if err := l.renew(ctx, forever); err != nil {
+	if err := l.renew(l.ctx, forever); err != nil {
 		l.lose(fmt.Errorf("its renewal failed: %w", err))
 	}
 	l.mu.Lock()
@@ -166,7 +160,7 @@ func (l *lease) renew(ctx context.Context, patience time.Duration) error {
 		Renewal uint32
 	}
 	r := l.request("PATCH", "")
-	r.patience, r.timeout = patience, l.ttl/6
+	r.isRenewal, r.patience, r.timeout = true, patience, l.ttl/6
 	a, err := l.client.send(ctx, r, &renewed)
 	if err != nil {
 		return err
@@ -204,7 +198,7 @@ func (l *lease) stop(cause error) bool {
 
 func (l *lease) lose(reason error) {
 	if l.stop(l.lost(reason)) {
-		l.client.log.WarnContext(l.ctx, "tenure: lock lost", "lock", l.name, "fence", l.fence, "reason", reason)
+		l.client.logAside(l.ctx, slog.LevelWarn, "tenure: lock lost", "lock", l.name, "fence", l.fence, "reason", reason)
 	}
 }
 
@@ -217,7 +211,7 @@ func (l *lease) lost(reason error) error {
 // the lock may still be running.
 func (l *lease) warnIfHeld() {
 	if l.renews && l.ctx.Err() == nil {
-		l.client.log.Warn("tenure: the program dropped a lock without releasing it, so it is held until the client is closed",
+		l.client.logAside(l.ctx, slog.LevelWarn, "tenure: the program dropped a lock without releasing it, so it is held until the client is closed",
 			"lock", l.name, "fence", l.fence)
 	}
 }

@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -67,6 +69,7 @@ func TestALockDelayKeepsOthersOut(t *testing.T) {
 	expect(t, lock.Release(ctx), tenure.ErrLost)
 	_, err := c.Lock(ctx, t.Name(), tenure.Wait(0))
 	expect(t, err, tenure.ErrNotAcquired)
+	equal(t, must(c.Inspect(ctx, t.Name())).Delayed, true)
 }
 
 func TestALockWithoutRenewalsSurvivesALongWait(t *testing.T) {
@@ -131,12 +134,68 @@ func TestAnAdoptedLeaseIsRenewed(t *testing.T) {
 }
 
 func TestAWaitUnderTheLocksOwnContextIsRefused(t *testing.T) {
-	lock := must(c.LockAll(ctx, []string{t.Name() + "1", t.Name() + "2"}, tenure.Shared()))
-	defer lock.Release(ctx)
-	inner := must(c.Lock(lock.Context(), t.Name()+"1", tenure.Shared()))
-	defer inner.Release(ctx)
-	_, err := c.Lock(inner.Context(), t.Name()+"2", tenure.Wait(time.Second))
-	expect(t, err, tenure.ErrDeadlock)
+	refused := func(ctx context.Context, name string, options ...tenure.Option) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+		defer cancel()
+		_, err := c.Lock(ctx, name, options...)
+		expect(t, err, tenure.ErrDeadlock)
+	}
+	pairs := must(c.Lock(ctx, tenure.Pairs{"env": "nested"}.String()))
+	refused(pairs.Context(), pairs.Name())
+	adopted := must(c.Adopt(ctx, pairs.Name(), pairs.Token()))
+	refused(adopted.Context(), pairs.Name(), tenure.Shared())
+	permits := must(c.LockAll(ctx, []string{"nested/1", "nested/2"}, tenure.Capacity(3), tenure.Permits(2)))
+	refused(permits.Context(), "nested/2", tenure.Capacity(3), tenure.Permits(2))
+	expect(t, c.WithLock(permits.Context(), "nested/1", func(ctx context.Context, _ *tenure.Lock) error {
+		refused(ctx, "nested/2")
+		return nil
+	}, tenure.Capacity(3)), nil)
+	_, err := c.Lock(pairs.Context(), pairs.Name(), tenure.Wait(time.Millisecond))
+	expect(t, err, tenure.ErrNotAcquired)
+}
+
+func TestAWaitThatCanOutlastTheLockOnlyWarns(t *testing.T) {
+	lines := make(logLines, 10)
+	client := newClient(t, tenure.Config{Logger: lines.logger()})
+	for name, detach := range map[string]func(context.Context) context.Context{
+		"uncancelled": context.WithoutCancel,
+		"inner": func(ctx context.Context) context.Context {
+			return must(client.Lock(ctx, t.Name(), tenure.Static())).Context()
+		},
+	} {
+		outer := must(client.Lock(ctx, name))
+		go func() {
+			for !strings.Contains(<-lines, "may wait forever") {
+			}
+			outer.Release(ctx)
+		}()
+		expect(t, must(client.Lock(detach(outer.Context()), name)).Release(ctx), nil)
+	}
+}
+
+func TestABlockedLogHandlerDelaysNeitherARenewalNorALoss(t *testing.T) {
+	m := newMock(t, ok(granted), refuse(503, "no-quorum"), ok(`{"ttl_ms":30000,"warnings":["mind the gap"]}`))
+	logger := slog.New(slog.NewTextHandler(make(logLines), &slog.HandlerOptions{Level: slog.LevelDebug}))
+	client := newClient(t, tenure.Config{URLs: []string{m.URL}, Logger: logger})
+	suspend := tenure.Suspendable(client)
+	lock := must(client.Lock(ctx, "a"))
+	expect(t, tenure.Renew(lock, time.Second), nil)
+	suspend(time.Minute)
+	<-lock.Context().Done()
+}
+
+func TestRenewalsDoNotAskForATraceparent(t *testing.T) {
+	var calls atomic.Int64
+	client := newClient(t, tenure.Config{Traceparent: func(context.Context) string { calls.Add(1); return "" }})
+	lock := must(client.Lock(ctx, t.Name()))
+	before := calls.Load()
+	expect(t, tenure.Renew(lock, time.Second), nil)
+	equal(t, calls.Load(), before)
+}
+
+func TestARepeatedNameCountsOnce(t *testing.T) {
+	expect(t, must(c.LockAll(ctx, []string{"{twice}:1", "{twice}:2", "{twice}:1"})).Release(ctx), nil)
 }
 
 func TestTheCauseOfAContextIsNotTheOutcomeOfTheClaim(t *testing.T) {
@@ -193,7 +252,7 @@ func TestADroppedLockIsReported(t *testing.T) {
 
 func TestNamesAndPairsNeedNoEscaping(t *testing.T) {
 	const text = "o\"hara\\, x=\"1\n{5u8}"
-	names := []string{".", "..", "a//b/../c:verify", "q", tenure.Quote(`"q"`), tenure.Quote(text), tenure.Pairs{"a b": text}.String()}
+	names := []string{".", "..", "{tenant}:7", "a//b/../c:verify", "q", tenure.Quote(`"q"`), tenure.Quote(text), tenure.Pairs{"a b": text}.String()}
 	for _, name := range names {
 		lock := must(c.Lock(ctx, name, tenure.Wait(0)))
 		defer func() { expect(t, lock.Release(ctx), nil) }()

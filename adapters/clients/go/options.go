@@ -12,13 +12,14 @@ type Option func(*terms)
 
 // terms are what a program asks for in a claim.
 type terms struct {
-	ttl, wait   time.Duration
-	isStatic    bool
-	renews      bool
-	isExclusive bool // the claim conflicts with every other one
-	lockDelay   time.Duration
-	names       []string       // the locks, as the program wrote them
-	fields      map[string]any // further parameters of the request
+	ttl, wait         time.Duration
+	isStatic          bool
+	renews            bool
+	isExclusive       bool // the claim conflicts with every other one
+	capacity, permits int  // of a semaphore, or 0
+	lockDelay         time.Duration
+	names             []string       // the locks, as the program wrote them
+	fields            map[string]any // further parameters of the request
 }
 
 func newTerms(options []Option) (*terms, error) {
@@ -32,8 +33,11 @@ func newTerms(options []Option) (*terms, error) {
 	if t.lockDelay < 0 {
 		return nil, errors.New("tenure: the lock delay must not be negative")
 	}
-	if t.fields["capacity"] != nil && t.fields["permits"] == nil {
-		t.fields["permits"] = 1
+	if capacity, ok := t.fields["capacity"].(int); ok {
+		if t.fields["permits"] == nil {
+			t.fields["permits"] = 1
+		}
+		t.capacity, t.permits = capacity, t.fields["permits"].(int)
 	}
 	t.isExclusive = t.fields["mode"] == nil && t.fields["capacity"] == nil
 	return t, nil

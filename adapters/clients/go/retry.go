@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -45,12 +46,22 @@ func newCall(t *transport, r *request) *call {
 	return c
 }
 
+func (c *call) do(ctx context.Context) (*answer, error) {
+	if c.r.isRenewal {
+		return c.runOverlapping(ctx)
+	}
+	return c.run(ctx, c.attempt)
+}
+
 func (c *call) firstTimeout() time.Duration {
 	usual := min(cmp.Or(c.r.timeout, firstTimeout), firstTimeout)
+	if len(c.t.servers) > 1 { // a silent one must leave time for the next
+		usual = min(usual, c.patience/3)
+	}
 	return min(max(usual, 2*time.Duration(c.t.latency.Load())), maxTimeout)
 }
 
-func (c *call) run(ctx context.Context) (*answer, error) {
+func (c *call) run(ctx context.Context, attempt func(ctx context.Context, at int, index uint64) (*answer, error)) (*answer, error) {
 	count := len(c.t.servers)
 	first := int(c.t.preferred.Load())
 	for turn := 0; ; {
@@ -63,7 +74,7 @@ func (c *call) run(ctx context.Context) (*answer, error) {
 		if c.isOver() {
 			return nil, c.unavailable()
 		}
-		a, err := c.attempt(ctx, c.t.servers[at], index)
+		a, err := attempt(ctx, at, index)
 		switch {
 		case err == nil || isFinal(err):
 			c.t.preferred.Store(int64(at))
@@ -75,7 +86,7 @@ func (c *call) run(ctx context.Context) (*answer, error) {
 		case a != nil:
 			c.asked = max(c.asked, a.retryAfter)
 		}
-		c.t.log.DebugContext(ctx, "tenure: attempt failed",
+		c.log(ctx, slog.LevelDebug, "tenure: attempt failed",
 			"server", c.t.servers[at].String(), "method", c.r.method, "path", c.r.path, "error", err)
 		c.failures[at] = err
 		c.t.preferred.CompareAndSwap(int64(at), int64((at+1)%count)) // in case the patience ends here
@@ -85,6 +96,14 @@ func (c *call) run(ctx context.Context) (*answer, error) {
 		if turn++; turn%count == 0 {
 			c.rest(ctx)
 		}
+	}
+}
+
+func (c *call) log(ctx context.Context, level slog.Level, message string, args ...any) {
+	if c.r.isRenewal {
+		c.t.logAside(ctx, level, message, args...)
+	} else {
+		c.t.log.Log(ctx, level, message, args...)
 	}
 }
 

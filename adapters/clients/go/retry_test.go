@@ -105,10 +105,30 @@ func TestAProxysRefusalFailsAtOnce(t *testing.T) {
 
 func TestAnImpatientClientLeavesAFrozenServer(t *testing.T) {
 	t.Parallel()
-	client := clientOf(t, time.Second, newMock(t, silence), newMock(t, ok(`{}`)))
-	_, err := client.Push(ctx, "q", nil)
-	expect(t, err, tenure.ErrUnavailable)
-	must(client.Push(ctx, "q", nil))
+	frozen, healthy := newMock(t, silence), newMock(t, ok(granted))
+	must(clientOf(t, 1500*time.Millisecond, frozen, healthy).Inspect(ctx, "a"))
+	must(clientOf(t, 1500*time.Millisecond, frozen, healthy).Lock(ctx, "a"))
+}
+
+func TestARenewalThatTimedOutStaysOpenUntilTheNextHasTimedOut(t *testing.T) {
+	t.Parallel()
+	firstClosed, thirdSent := make(chan struct{}), make(chan struct{})
+	m := newMock(t, ok(granted),
+		func(w http.ResponseWriter, r *http.Request) { silence(w, r); close(firstClosed) },
+		func(w http.ResponseWriter, r *http.Request) {
+			for _, event := range []chan struct{}{firstClosed, thirdSent} {
+				select {
+				case <-event:
+				case <-r.Context().Done():
+					return
+				}
+			}
+			ok(`{"ttl_ms":60000}`)(w, r)
+		},
+		func(w http.ResponseWriter, r *http.Request) { close(thirdSent); silence(w, r) },
+		silence)
+	lock := must(clientOf(t, 0, m).Lock(ctx, "a", tenure.TTL(time.Minute)))
+	expect(t, tenure.Renew(lock, 100*time.Millisecond), nil)
 }
 
 func TestAnOldKeyIsNotSent(t *testing.T) {

@@ -54,7 +54,8 @@ type request struct {
 	timeout       time.Duration // the first timeout, if it is shorter than usual
 	poll          time.Duration // how long a server may hold a long poll
 	acceptsTicket bool          // 202 is an answer
-	outlivesClose bool          // it goes on after the client is closed
+	isRenewal     bool
+	outlivesClose bool // it goes on after the client is closed
 
 	wasSent atomic.Bool // a server may have received an attempt
 }
@@ -138,7 +139,7 @@ func (t *transport) send(ctx context.Context, r *request, result any) (*answer, 
 		}
 		defer context.AfterFunc(t.life, func() { cancel(ErrClosed) })()
 	}
-	a, err := newCall(t, r).run(ctx)
+	a, err := newCall(t, r).do(ctx)
 	if err != nil || result == nil {
 		return a, err
 	}
@@ -161,18 +162,22 @@ func (t *transport) cleanUp(ctx context.Context, task func(context.Context) erro
 	sleep(ctx, cleanupWait)
 }
 
-// warn logs a server's warning, unless it has done so before.
-func (t *transport) warn(ctx context.Context, warning string) {
+// isNewWarning reports whether a warning about this has not been logged before.
+func (t *transport) isNewWarning(about string) bool {
 	t.mu.Lock()
-	isNew := !t.warned[warning]
+	defer t.mu.Unlock()
+	isNew := !t.warned[about]
 	if isNew && len(t.warned) == maxWarnings {
 		clear(t.warned)
 	}
-	t.warned[warning] = true
-	t.mu.Unlock()
-	if isNew {
-		t.log.WarnContext(ctx, "tenure: the server warns", "warning", warning)
-	}
+	t.warned[about] = true
+	return isNew
+}
+
+// logAside logs without waiting for the handler, which may block in an outage.
+// That must delay neither a renewal nor the news of a loss.
+func (t *transport) logAside(ctx context.Context, level slog.Level, message string, args ...any) {
+	go t.log.Log(ctx, level, message, args...)
 }
 
 // sleep returns after d, or when ctx ends.

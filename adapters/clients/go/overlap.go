@@ -1,0 +1,62 @@
+package tenure
+
+import (
+	"context"
+	"time"
+)
+
+// A verdict is the outcome of an attempt.
+type verdict struct {
+	answer *answer
+	err    error
+}
+
+// overlap lets the attempts of a renewal overlap: one that has timed out stays
+// open until the next has timed out too. Otherwise a short lease would be lost
+// whenever the servers become slower than the timeout.
+type overlap struct {
+	*call
+	first       chan verdict       // the first one that decides the call
+	interrupt   context.CancelFunc // ends all attempts, and the pause between them
+	closeOldest context.CancelFunc
+}
+
+func (c *call) runOverlapping(ctx context.Context) (*answer, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	o := &overlap{call: c, first: make(chan verdict, 1), interrupt: cancel, closeOldest: func() {}}
+	a, err := c.run(ctx, o.attempt)
+	select {
+	case v := <-o.first:
+		return v.answer, v.err
+	default:
+		return a, err
+	}
+}
+
+func (o *overlap) attempt(ctx context.Context, at int, index uint64) (*answer, error) {
+	ctx, hangUp := context.WithCancel(ctx)
+	own := make(chan verdict, 1)
+	go func() {
+		defer hangUp()
+		a, err := o.call.attempt(ctx, at, index)
+		if err == nil || isFinal(err) {
+			select {
+			case o.first <- verdict{a, err}:
+				o.t.preferred.Store(int64(at))
+				o.interrupt()
+			default:
+			}
+		}
+		own <- verdict{a, err}
+	}()
+	select {
+	case v := <-own:
+		return v.answer, v.err
+	case <-time.After(min(o.timeout, o.deadline-o.t.now())):
+		o.closeOldest()
+		o.closeOldest = hangUp
+		o.t.servers[at].pool.CloseIdleConnections()
+		return nil, errTimeout
+	}
+}
