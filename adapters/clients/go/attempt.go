@@ -3,6 +3,7 @@ package tenure
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -27,11 +28,17 @@ type answer struct {
 	retryAfter time.Duration
 }
 
-// A foreignAnswer is the status of an answer that is not Tenure's.
-type foreignAnswer int
+// A foreignAnswer is an answer that is not of Tenure's API.
+type foreignAnswer struct {
+	status int
+	text   string // if it is plain text, as when a server asks for TLS
+}
 
-func (status foreignAnswer) Error() string {
-	return fmt.Sprintf("status %d, and not an answer of Tenure", int(status))
+func (a foreignAnswer) Error() string {
+	if a.text != "" {
+		return fmt.Sprintf("status %d: %.200q", a.status, a.text)
+	}
+	return fmt.Sprintf("status %d, and not an answer of Tenure", a.status)
 }
 
 // attempt sends the request once. A refusal has both an answer and an error.
@@ -90,7 +97,7 @@ func (c *call) roundTrip(ctx context.Context, s *server, e exchange) (*response,
 	began := c.t.now()
 	if !c.r.isRenewal { // whose attempts outlast their timeout
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, min(c.r.poll+c.timeout, c.deadline-began))
+		ctx, cancel = context.WithTimeout(ctx, c.r.poll+min(c.timeout, c.deadline-began))
 		defer cancel()
 	}
 	res, err := s.roundTrip(ctx, e)
@@ -115,7 +122,11 @@ func (c *call) read(ctx context.Context, res *response, sent time.Duration) (*an
 	isSuccess := strings.HasPrefix(kind, "application/json") && res.status/100 == 2
 	var syntax *json.SyntaxError
 	if errors.As(json.Unmarshal(res.body, &body), &syntax) || !isSuccess && !(isRefusal && body.Code != "") {
-		return nil, foreignAnswer(res.status)
+		foreign := foreignAnswer{status: res.status}
+		if strings.HasPrefix(kind, "text/plain") {
+			foreign.text = strings.TrimSpace(string(res.body))
+		}
+		return nil, foreign
 	}
 	a := &answer{body: res.body, sent: sent, index: c.t.noteIndex(res), retryAfter: fromMillis(body.RetryAfter)}
 	for _, warning := range body.Warnings {
@@ -125,6 +136,9 @@ func (c *call) read(ctx context.Context, res *response, sent time.Duration) (*an
 	}
 	if isRefusal {
 		body.Error.Status = res.status
+		if body.Code == "unauthenticated" && c.t.apiKey() == "" { // the server's advice is for the command line
+			body.Detail = "not authenticated: set Config.APIKey or TENURE_API_KEY"
+		}
 		return a, &body.Error
 	}
 	if res.status == http.StatusAccepted && !c.r.acceptsTicket {
@@ -147,10 +161,15 @@ func isFinal(err error) bool {
 // isPermanent reports whether another attempt at the same server would fail in
 // the same way.
 func isPermanent(err error) bool {
-	return isUntrusted(err) || err == foreignAnswer(401) || err == foreignAnswer(403) || err == foreignAnswer(413)
+	foreign, _ := err.(foreignAnswer)
+	return isUntrusted(err) || foreign.status == 401 || foreign.status == 403 || foreign.status == 413
 }
 
 func isUntrusted(err error) bool {
 	var untrusted *tls.CertificateVerificationError
 	return errors.As(err, &untrusted)
+}
+
+func isForAnotherHost(err error) bool {
+	return errors.As(err, new(x509.HostnameError))
 }

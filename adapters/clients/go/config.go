@@ -1,6 +1,7 @@
 package tenure
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -108,7 +109,7 @@ func newTLSConfig(ca string) (*tls.Config, error) {
 		}
 	}
 	config.RootCAs = x509.NewCertPool()
-	if !config.RootCAs.AppendCertsFromPEM(pem) {
+	if !config.RootCAs.AppendCertsFromPEM(bytes.ReplaceAll(pem, []byte("\ufeff"), nil)) {
 		return nil, errors.New("the CA holds no PEM certificate: a server has it at /ca.crt")
 	}
 	return config, nil

@@ -2,6 +2,7 @@ package tenure
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"reflect"
@@ -81,11 +82,23 @@ func watch[T any](ctx context.Context, c *Client, name string, view func(State) 
 				return
 			}
 			last = next
-			path := fmt.Sprintf("%s/events?lock=%s&since=%d&wait=%s", c.root, escape(nameText(name)), index, millis(pollTime))
-			if _, err := c.send(ctx, &request{method: "GET", path: path, poll: pollTime}, nil); err != nil {
+			if err := c.awaitEvent(ctx, name, index); err != nil {
 				yield(none, err)
 				return
 			}
 		}
 	}
+}
+
+// awaitEvent returns when a lock may have changed since a position in the log.
+// Silence is normal here, so only the next read can tell an outage.
+func (c *Client) awaitEvent(ctx context.Context, name string, index uint64) error {
+	path := fmt.Sprintf("%s/events?lock=%s&since=%d&wait=%s", c.root, escape(nameText(name)), index, millis(pollTime))
+	r := &request{method: "GET", path: path, poll: pollTime, patience: firstTimeout}
+	_, err := c.send(ctx, r, nil)
+	if errors.Is(err, ErrUnavailable) {
+		sleep(ctx, maxPause) // a proxy may refuse this request at once, and allow the read
+		return nil
+	}
+	return err
 }

@@ -41,7 +41,7 @@ type call struct {
 func newCall(t *transport, r *request) *call {
 	c := &call{t: t, r: r, pause: firstPause, connAge: firstConnAge, failures: make([]error, len(t.servers))}
 	c.patience = cmp.Or(r.patience, t.patience)
-	c.deadline = t.now() + r.poll + c.patience
+	c.deadline = t.now() + c.patience
 	c.timeout = c.firstTimeout()
 	return c
 }
@@ -135,6 +135,8 @@ func (c *call) unavailable() error {
 	summary := "no server served the request"
 	if c.allFailed(isRefused) {
 		summary = "no server listens (set Config.URLs or TENURE_URLS, or run `tenure serve --dev`)"
+	} else if c.allFailed(isForAnotherHost) {
+		summary = "no server's certificate names the host in its URL (use a host that it names)"
 	} else if c.allFailed(isUntrusted) {
 		summary = "no server has a trusted certificate (check Config.CA or TENURE_CA)"
 	}

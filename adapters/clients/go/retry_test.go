@@ -191,7 +191,27 @@ func TestTLS(t *testing.T) {
 	expect(t, err, tenure.ErrUnavailable)
 	equal(t, strings.Contains(err.Error(), "TENURE_CA"), true)
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw})
-	must(newClient(t, tenure.Config{URLs: []string{secure.Listener.Addr().String()}, CA: string(ca)}).Push(ctx, "q", nil))
+	must(newClient(t, tenure.Config{URLs: []string{secure.Listener.Addr().String()}, CA: "\ufeff" + string(ca)}).Push(ctx, "q", nil))
+
+	for want, config := range map[string]tenure.Config{
+		"names the host": {URLs: []string{strings.Replace(secure.URL, "127.0.0.1", "localhost", 1)}, CA: string(ca)},
+		"HTTPS server":   {URLs: []string{newMock(t, answer(400, "text/plain", "an HTTPS server\n")).URL}, Patience: 300 * time.Millisecond},
+		"TENURE_API_KEY": {URLs: []string{newMock(t, refuse(401, "unauthenticated")).URL}},
+	} {
+		if _, err := newClient(t, config).Inspect(ctx, "a"); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestAWatchOutlastsAFailedPoll(t *testing.T) {
+	t.Parallel()
+	m := newMock(t, ok(`{}`), answer(403, "text/html", ""), ok(`{"waiting":1}`))
+	for state, err := range clientOf(t, 0, m).Watch(ctx, "a") {
+		if expect(t, err, nil); state.Waiting == 1 {
+			break
+		}
+	}
 }
 
 func TestEitherPortOfAServerWorks(t *testing.T) {
