@@ -136,7 +136,7 @@ func (c *call) read(ctx context.Context, res *response, sent time.Duration) (*an
 	}
 	if isRefusal {
 		body.Error.Status = res.status
-		if body.Code == "unauthenticated" && c.t.apiKey() == "" { // the server's advice is for the command line
+		if isUnauthenticated(&body.Error) && c.t.apiKey() == "" { // the server's advice is for the command line
 			body.Detail = "not authenticated: set Config.APIKey or TENURE_API_KEY"
 		}
 		return a, &body.Error
@@ -148,7 +148,10 @@ func (c *call) read(ctx context.Context, res *response, sent time.Duration) (*an
 }
 
 // isFinal reports whether an attempt at any server would fail in the same way.
-func isFinal(err error) bool {
+func (c *call) isFinal(err error) bool {
+	if c.r.isRenewal && isUnauthenticated(err) { // a server that lags may not know a new API key
+		return false
+	}
 	switch err := err.(type) {
 	case invalidRequest:
 		return true
@@ -163,6 +166,10 @@ func isFinal(err error) bool {
 func isPermanent(err error) bool {
 	foreign, _ := err.(foreignAnswer)
 	return isUntrusted(err) || foreign.status == 401 || foreign.status == 403 || foreign.status == 413
+}
+
+func isUnauthenticated(err error) bool {
+	return hasCode(err, "unauthenticated")
 }
 
 func isUntrusted(err error) bool {

@@ -40,7 +40,7 @@ func (o *overlap) attempt(ctx context.Context, at int, index uint64) (*answer, e
 	go func() {
 		defer hangUp()
 		a, err := o.call.attempt(ctx, at, index)
-		if err == nil || isFinal(err) {
+		if err == nil || o.isFinal(err) {
 			select {
 			case o.first <- verdict{a, err}:
 				o.t.preferred.Store(int64(at))

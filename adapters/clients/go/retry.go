@@ -76,7 +76,7 @@ func (c *call) run(ctx context.Context, attempt func(ctx context.Context, at int
 		}
 		a, err := attempt(ctx, at, index)
 		switch {
-		case err == nil || isFinal(err):
+		case err == nil || c.isFinal(err):
 			c.t.preferred.Store(int64(at))
 			return a, err
 		case ctx.Err() != nil, err == errReplace, hasCode(err, "late") && c.t.index.Load() != index:
@@ -90,6 +90,9 @@ func (c *call) run(ctx context.Context, attempt func(ctx context.Context, at int
 			"server", c.t.servers[at].String(), "method", c.r.method, "path", c.r.path, "error", err)
 		c.failures[at] = err
 		c.t.preferred.CompareAndSwap(int64(at), int64((at+1)%count)) // in case the patience ends here
+		if c.allFailed(isUnauthenticated) {
+			return a, err
+		}
 		if c.allFailed(isPermanent) {
 			return nil, c.unavailable()
 		}

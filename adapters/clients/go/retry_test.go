@@ -131,6 +131,14 @@ func TestARenewalThatTimedOutStaysOpenUntilTheNextHasTimedOut(t *testing.T) {
 	expect(t, tenure.Renew(lock, 100*time.Millisecond), nil)
 }
 
+func TestARenewalFailsOnlyIfAllServersRefuseItsAPIKey(t *testing.T) {
+	unknown := refuse(401, "unauthenticated")
+	lagging, current := newMock(t, ok(granted), unknown), newMock(t, ok(`{"ttl_ms":30000}`), unknown)
+	lock := must(clientOf(t, 0, lagging, current).Lock(ctx, "a"))
+	expect(t, tenure.Renew(lock, 100*time.Millisecond), nil)
+	equal(t, errors.As(tenure.Renew(lock, 100*time.Millisecond), new(*tenure.Error)), true)
+}
+
 func TestAnOldKeyIsNotSent(t *testing.T) {
 	suspends := make(chan func(time.Duration), 1)
 	pause := func(w http.ResponseWriter, r *http.Request) {
