@@ -56,7 +56,7 @@ func (o *overlap) attempt(ctx context.Context, at int, index uint64) (*answer, e
 	case <-time.After(min(o.timeout, o.deadline-o.t.now())):
 		o.closeOldest()
 		o.closeOldest = hangUp
-		o.t.servers[at].pool.CloseIdleConnections()
+		o.t.servers[at].hasFailed.Store(true)
 		return nil, errTimeout
 	}
 }

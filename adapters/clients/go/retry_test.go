@@ -131,6 +131,17 @@ func TestARenewalThatTimedOutStaysOpenUntilTheNextHasTimedOut(t *testing.T) {
 	expect(t, tenure.Renew(lock, 100*time.Millisecond), nil)
 }
 
+func TestASlowConnectionIsUsedAgain(t *testing.T) {
+	renewed, timedOut := ok(`{"ttl_ms":30000}`), make(chan struct{})
+	slow := newMock(t, ok(granted), func(w http.ResponseWriter, r *http.Request) { <-timedOut; renewed(w, r) }, renewed)
+	next := newMock(t, func(w http.ResponseWriter, r *http.Request) { close(timedOut); silence(w, r) })
+	lock := must(clientOf(t, 0, slow, next).Lock(ctx, "a"))
+	expect(t, tenure.Renew(lock, 200*time.Millisecond), nil)
+	expect(t, tenure.Renew(lock, time.Second), nil)
+	<-slow.requests
+	equal(t, (<-slow.requests).RemoteAddr, (<-slow.requests).RemoteAddr)
+}
+
 func TestARenewalFailsOnlyIfAllServersRefuseItsAPIKey(t *testing.T) {
 	unknown := refuse(401, "unauthenticated")
 	lagging, current := newMock(t, ok(granted), unknown), newMock(t, ok(`{"ttl_ms":30000}`), unknown)

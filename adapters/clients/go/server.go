@@ -19,11 +19,12 @@ const maxBody = 64 << 20
 // A server is one of the addresses that the client knows.
 type server struct {
 	address
-	pool     *http.Transport
-	unpooled *http.Transport // opens a connection for each request
-	httpPort atomic.Int64    // the port at which Tenure has answered, or 0
-	answered atomic.Int64    // the time of the last sign of health
-	isClosed atomic.Bool
+	pool      *http.Transport
+	unpooled  *http.Transport // opens a connection for each request
+	httpPort  atomic.Int64    // the port at which Tenure has answered, or 0
+	answered  atomic.Int64    // the time of the last sign of health
+	hasFailed atomic.Bool     // a connection broke or timed out, and none has answered since
+	isClosed  atomic.Bool
 
 	mu    sync.Mutex
 	probe *probe // the check that is running
@@ -82,9 +83,16 @@ func (s *server) roundTripAt(ctx context.Context, port int, e exchange) (_ *resp
 		return nil, invalidRequest{err}
 	}
 	req.Header = e.header
+	// What broke one connection has probably broken the idle ones too. Closing them
+	// earlier would also close a connection that is only slow, after its answer.
+	if s.hasFailed.Swap(false) {
+		s.pool.CloseIdleConnections()
+	}
 	defer func() {
-		// What broke this connection has probably broken the idle ones too.
-		if err != nil && ctx.Err() != context.Canceled || s.isClosed.Load() {
+		if err == nil || ctx.Err() != context.Canceled {
+			s.hasFailed.Store(err != nil)
+		}
+		if s.isClosed.Load() {
 			s.pool.CloseIdleConnections()
 		}
 	}()
