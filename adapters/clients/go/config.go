@@ -12,6 +12,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unicode"
@@ -30,7 +31,8 @@ type Config struct {
 	// Default: TENURE_API_KEY.
 	APIKey string
 
-	// CA is the cluster's certificate authority: a file, or its PEM text.
+	// CA is the cluster's certificate authority: a file, or its PEM text. The
+	// file is read for each new connection, so it can be replaced.
 	// Default: TENURE_CA, else the system's authorities.
 	CA string
 
@@ -96,23 +98,34 @@ func unquoted(text string) string {
 	return text
 }
 
-func newTLSConfig(ca string) (*tls.Config, error) {
+// newTLSConfig returns a function that gives the configuration with the current CA.
+func newTLSConfig(ca string) (func() *tls.Config, error) {
+	var mu sync.Mutex
+	var last []byte
 	config := &tls.Config{ClientSessionCache: tls.NewLRUClientSessionCache(0)}
-	if ca == "" {
-		return config, nil
-	}
-	pem := []byte(ca)
-	if !strings.Contains(ca, "-----BEGIN") {
-		var err error
-		if pem, err = os.ReadFile(ca); err != nil {
-			return nil, fmt.Errorf("reading the CA: %w", err)
+	read := func() (err error) {
+		pem := []byte(ca)
+		if ca != "" && !strings.Contains(ca, "-----BEGIN") {
+			if pem, err = os.ReadFile(ca); err != nil {
+				return fmt.Errorf("reading the CA: %w", err)
+			}
 		}
+		if ca == "" || last != nil && bytes.Equal(pem, last) {
+			return nil
+		}
+		roots := x509.NewCertPool()
+		if !roots.AppendCertsFromPEM(bytes.ReplaceAll(pem, []byte("\ufeff"), nil)) {
+			return errors.New("the CA holds no PEM certificate: a server has it at /ca.crt")
+		}
+		last, config = pem, &tls.Config{RootCAs: roots, ClientSessionCache: tls.NewLRUClientSessionCache(0)}
+		return nil
 	}
-	config.RootCAs = x509.NewCertPool()
-	if !config.RootCAs.AppendCertsFromPEM(bytes.ReplaceAll(pem, []byte("\ufeff"), nil)) {
-		return nil, errors.New("the CA holds no PEM certificate: a server has it at /ca.crt")
-	}
-	return config, nil
+	return func() *tls.Config {
+		mu.Lock()
+		defer mu.Unlock()
+		_ = read() // while the file is being replaced, the last CA serves
+		return config
+	}, read()
 }
 
 // A server ignores credentials of another form, and on loopback it then allows

@@ -1,7 +1,9 @@
 package tenure
 
 import (
+	"encoding/pem"
 	"fmt"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -66,6 +68,30 @@ func TestBadConfigurationsAreRefused(t *testing.T) {
 		if _, err := New(config); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%+v gives %v", config, err)
 		}
+	}
+}
+
+func TestACAFileIsReadAgain(t *testing.T) {
+	secure := httptest.NewTLSServer(nil)
+	secure.Close()
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw})
+	file := filepath.Join(t.TempDir(), "ca")
+	write := func(text string) {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write(string(certificate))
+	config, err := newTLSConfig(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	first := config()
+	if write(""); config() != first {
+		t.Error("an empty file has replaced the CA")
+	}
+	if write("# new\n" + string(certificate)); config() == first {
+		t.Error("the new file is ignored")
 	}
 }
 

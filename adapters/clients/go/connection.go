@@ -20,14 +20,14 @@ var errNotHTTP = errors.New("its answer is not HTTP: check the port")
 //
 // It repeats a read or a request with a key if a reused connection breaks. That
 // is safe: the copy has the same Idempotency-Key and Sent-After.
-func newPool(config *tls.Config) *http.Transport {
+func newPool(config func() *tls.Config) *http.Transport {
 	plain := &net.Dialer{Timeout: maxTimeout} // a dial outlives its request
-	secure := &tls.Dialer{NetDialer: plain, Config: config}
 	return &http.Transport{
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			return expectHTTP(plain.DialContext(ctx, network, address))
 		},
 		DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			secure := &tls.Dialer{NetDialer: plain, Config: config()}
 			return expectHTTP(secure.DialContext(ctx, network, address))
 		},
 		MaxIdleConnsPerHost: maxIdle,

@@ -46,7 +46,7 @@ type response struct {
 	body   []byte
 }
 
-func newServer(a address, config *tls.Config) *server {
+func newServer(a address, config func() *tls.Config) *server {
 	s := &server{address: a, pool: newPool(config), unpooled: newPool(config)}
 	s.unpooled.DisableKeepAlives = true
 	return s
