@@ -103,8 +103,9 @@ func (l *Lock) hasEnded() bool {
 func (l *Lock) send(ctx context.Context, v verb, e *ending) error {
 	r := l.lease.request(v.method, v.suffix)
 	r.key, r.body, r.outlivesClose = e.key, e.body, true
-	if v == release { // it is of no use after the lease
-		r.patience = min(l.lease.client.patience, max(l.lease.timeLeft(), firstTimeout))
+	if c := l.lease.client; v == release {
+		// It is of no use after the lease, but a slow network gets time for two attempts.
+		r.patience = min(c.patience, max(l.lease.timeLeft(), firstTimeout, 8*time.Duration(c.latency.Load())))
 	}
 	var result struct{ Already bool }
 	_, err := l.lease.client.send(ctx, r, &result)

@@ -64,6 +64,20 @@ func TestAReleaseGivesUpAfterTheLease(t *testing.T) {
 	expect(t, must(client.Lock(ctx, "a", tenure.TTL(2*time.Second))).Release(limited), tenure.ErrUnavailable)
 }
 
+func TestAReleaseAllowsForASlowNetwork(t *testing.T) {
+	t.Parallel()
+	suspends := make(chan func(time.Duration), 2)
+	slowly := func(handler http.HandlerFunc) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) { (<-suspends)(3 * time.Second); handler(w, r) }
+	}
+	client := clientOf(t, 0, newMock(t, slowly(ok(granted)), slowly(refuse(503, "no-quorum")), ok(`{}`)))
+	suspend := tenure.Suspendable(client)
+	suspends <- suspend
+	suspends <- suspend
+	lock := must(client.Lock(ctx, "a", tenure.TTL(5*time.Second), tenure.Wait(0), tenure.NoRenew()))
+	expect(t, lock.Release(ctx), nil)
+}
+
 func TestFailAfterReleaseDoesNothing(t *testing.T) {
 	m := newMock(t, ok(granted), ok(`{}`), refuse(409, "not-held"))
 	item := must(clientOf(t, 0, m).Take(ctx, "q"))
