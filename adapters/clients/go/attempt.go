@@ -149,7 +149,7 @@ func (c *call) read(ctx context.Context, res *response, sent time.Duration) (*an
 
 // isFinal reports whether an attempt at any server would fail in the same way.
 func (c *call) isFinal(err error) bool {
-	if c.r.isRenewal && isUnauthenticated(err) { // a server that lags may not know a new API key
+	if isUnauthenticated(err) && c.t.apiKey() != "" { // a server that lags may not know a new API key
 		return false
 	}
 	switch err := err.(type) {
@@ -165,7 +165,7 @@ func (c *call) isFinal(err error) bool {
 // the same way.
 func isPermanent(err error) bool {
 	foreign, _ := err.(foreignAnswer)
-	return isUntrusted(err) || foreign.status == 401 || foreign.status == 403 || foreign.status == 413
+	return isUntrusted(err) || isUnauthenticated(err) || foreign.status == 401 || foreign.status == 403 || foreign.status == 413
 }
 
 func isUnauthenticated(err error) bool {

@@ -98,6 +98,18 @@ func unquoted(text string) string {
 	return text
 }
 
+// readText reads a file, whose path may begin with ~/ for the home directory.
+func readText(path string) ([]byte, error) {
+	if home, err := os.UserHomeDir(); err == nil && strings.HasPrefix(path, "~/") {
+		path = home + path[1:]
+	}
+	text, err := os.ReadFile(path)
+	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) {
+		return nil, fmt.Errorf("%s is UTF-16: save it as UTF-8", path)
+	}
+	return text, err
+}
+
 // newTLSConfig returns a function that gives the configuration with the current CA.
 func newTLSConfig(ca string) (func() *tls.Config, error) {
 	var mu sync.Mutex
@@ -106,12 +118,15 @@ func newTLSConfig(ca string) (func() *tls.Config, error) {
 	read := func() (err error) {
 		pem := []byte(ca)
 		if ca != "" && !strings.Contains(ca, "-----BEGIN") {
-			if pem, err = os.ReadFile(ca); err != nil {
+			if pem, err = readText(ca); err != nil {
 				return fmt.Errorf("reading the CA: %w", err)
 			}
 		}
 		if ca == "" || last != nil && bytes.Equal(pem, last) {
 			return nil
+		}
+		if bytes.Count(pem, []byte("-----BEGIN")) != bytes.Count(pem, []byte("-----END")) {
+			return errors.New("the CA is truncated: copy it again")
 		}
 		roots := x509.NewCertPool()
 		if !roots.AppendCertsFromPEM(bytes.ReplaceAll(pem, []byte("\ufeff"), nil)) {
@@ -138,7 +153,7 @@ func newAPIKey(given string) (func() string, error) {
 	read := func() error {
 		key := given
 		if file, ok := strings.CutPrefix(given, "@"); ok {
-			text, err := os.ReadFile(file)
+			text, err := readText(file)
 			if err != nil {
 				return fmt.Errorf("reading the API key: %w", err)
 			}

@@ -71,6 +71,19 @@ func TestBadConfigurationsAreRefused(t *testing.T) {
 	}
 }
 
+func TestMistakesInFilesAreNamed(t *testing.T) {
+	home := t.TempDir()
+	t.Setenv("HOME", home)
+	for want, text := range map[string]string{"save it as UTF-8": "\xff\xfe-\x00", "truncated": "-----BEGIN CERTIFICATE-----\nMII"} {
+		if err := os.WriteFile(filepath.Join(home, "ca"), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := New(Config{CA: "~/ca", IgnoreEnv: true}); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
 func TestACAFileIsReadAgain(t *testing.T) {
 	secure := httptest.NewTLSServer(nil)
 	secure.Close()

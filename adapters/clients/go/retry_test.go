@@ -142,10 +142,10 @@ func TestASlowConnectionIsUsedAgain(t *testing.T) {
 	equal(t, (<-slow.requests).RemoteAddr, (<-slow.requests).RemoteAddr)
 }
 
-func TestARenewalFailsOnlyIfAllServersRefuseItsAPIKey(t *testing.T) {
+func TestARequestFailsOnlyIfAllServersRefuseItsAPIKey(t *testing.T) {
 	unknown := refuse(401, "unauthenticated")
-	lagging, current := newMock(t, ok(granted), unknown), newMock(t, ok(`{"ttl_ms":30000}`), unknown)
-	lock := must(clientOf(t, 0, lagging, current).Lock(ctx, "a"))
+	lagging, current := newMock(t, unknown, ok(`{"ttl_ms":30000}`), unknown), newMock(t, ok(granted), unknown)
+	lock := must(newClient(t, tenure.Config{URLs: []string{lagging.URL, current.URL}, APIKey: "tnr_new"}).Lock(ctx, "a"))
 	expect(t, tenure.Renew(lock, 100*time.Millisecond), nil)
 	equal(t, errors.As(tenure.Renew(lock, 100*time.Millisecond), new(*tenure.Error)), true)
 }
