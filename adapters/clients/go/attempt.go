@@ -3,13 +3,16 @@ package tenure
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 )
 
 var (
@@ -25,15 +28,22 @@ type answer struct {
 	retryAfter time.Duration
 }
 
-// A foreignAnswer is the status of an answer that is not Tenure's.
-type foreignAnswer int
+// A foreignAnswer is an answer that is not of Tenure's API.
+type foreignAnswer struct {
+	status int
+	text   string // if it is plain text, as when a server asks for TLS
+}
 
-func (status foreignAnswer) Error() string {
-	return fmt.Sprintf("status %d, and not an answer of Tenure", int(status))
+func (a foreignAnswer) Error() string {
+	if a.text != "" {
+		return fmt.Sprintf("status %d: %.200q", a.status, a.text)
+	}
+	return fmt.Sprintf("status %d, and not an answer of Tenure", a.status)
 }
 
 // attempt sends the request once. A refusal has both an answer and an error.
-func (c *call) attempt(ctx context.Context, s *server, index uint64) (*answer, error) {
+func (c *call) attempt(ctx context.Context, at int, index uint64) (*answer, error) {
+	s := c.t.servers[at]
 	e, err := c.exchange(ctx, index)
 	if err != nil {
 		return nil, invalidRequest{fmt.Errorf("tenure: encoding the request: %w", err)}
@@ -56,9 +66,10 @@ func (c *call) attempt(ctx context.Context, s *server, index uint64) (*answer, e
 
 func (c *call) exchange(ctx context.Context, index uint64) (e exchange, err error) {
 	r := c.r
-	e = exchange{method: r.method, path: r.path, header: c.t.header(), onSent: func() { r.wasSent.Store(true) }}
+	e = exchange{method: r.method, path: r.path, header: c.t.header(), onSend: func() { r.wasSent.Store(true) }}
 	set := func(name, value string) {
-		if value != "" {
+		// Such as the line end after a token from a file, which no header may contain.
+		if value = strings.Join(strings.FieldsFunc(value, unicode.IsControl), " "); value != "" {
 			e.header.Set(name, value)
 		}
 	}
@@ -67,7 +78,7 @@ func (c *call) exchange(ctx context.Context, index uint64) (e exchange, err erro
 	if isRelease := r.method == "DELETE" && r.token != ""; r.key.text != "" && !isRelease {
 		set("Sent-After", strconv.FormatUint(index, 10))
 	}
-	if c.t.traceparent != nil {
+	if c.t.traceparent != nil && !r.isRenewal {
 		set("Traceparent", c.t.traceparent(ctx))
 	}
 	body := r.body
@@ -84,8 +95,11 @@ func (c *call) exchange(ctx context.Context, index uint64) (e exchange, err erro
 // roundTrip is the attempt of a request that does not wait for a lock.
 func (c *call) roundTrip(ctx context.Context, s *server, e exchange) (*response, error) {
 	began := c.t.now()
-	ctx, cancel := context.WithTimeout(ctx, min(c.r.poll+c.timeout, c.deadline-began))
-	defer cancel()
+	if !c.r.isRenewal { // whose attempts outlast their timeout
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, c.r.poll+min(c.timeout, c.deadline-began))
+		defer cancel()
+	}
 	res, err := s.roundTrip(ctx, e)
 	if err != nil && ctx.Err() != nil {
 		return nil, errTimeout
@@ -108,14 +122,23 @@ func (c *call) read(ctx context.Context, res *response, sent time.Duration) (*an
 	isSuccess := strings.HasPrefix(kind, "application/json") && res.status/100 == 2
 	var syntax *json.SyntaxError
 	if errors.As(json.Unmarshal(res.body, &body), &syntax) || !isSuccess && !(isRefusal && body.Code != "") {
-		return nil, foreignAnswer(res.status)
+		foreign := foreignAnswer{status: res.status}
+		if strings.HasPrefix(kind, "text/plain") {
+			foreign.text = strings.TrimSpace(string(res.body))
+		}
+		return nil, foreign
 	}
 	a := &answer{body: res.body, sent: sent, index: c.t.noteIndex(res), retryAfter: fromMillis(body.RetryAfter)}
 	for _, warning := range body.Warnings {
-		c.t.warn(ctx, warning)
+		if c.t.isNewWarning(warning) {
+			c.log(ctx, slog.LevelWarn, "tenure: the server warns", "warning", warning)
+		}
 	}
 	if isRefusal {
 		body.Error.Status = res.status
+		if isUnauthenticated(&body.Error) && c.t.apiKey() == "" { // the server's advice is for the command line
+			body.Detail = "not authenticated: set Config.APIKey or TENURE_API_KEY"
+		}
 		return a, &body.Error
 	}
 	if res.status == http.StatusAccepted && !c.r.acceptsTicket {
@@ -125,7 +148,10 @@ func (c *call) read(ctx context.Context, res *response, sent time.Duration) (*an
 }
 
 // isFinal reports whether an attempt at any server would fail in the same way.
-func isFinal(err error) bool {
+func (c *call) isFinal(err error) bool {
+	if isUnauthenticated(err) && c.t.apiKey() != "" { // a server that lags may not know a new API key
+		return false
+	}
 	switch err := err.(type) {
 	case invalidRequest:
 		return true
@@ -138,10 +164,19 @@ func isFinal(err error) bool {
 // isPermanent reports whether another attempt at the same server would fail in
 // the same way.
 func isPermanent(err error) bool {
-	return isUntrusted(err) || err == foreignAnswer(401) || err == foreignAnswer(403) || err == foreignAnswer(413)
+	foreign, _ := err.(foreignAnswer)
+	return isUntrusted(err) || isUnauthenticated(err) || foreign.status == 401 || foreign.status == 403 || foreign.status == 413
+}
+
+func isUnauthenticated(err error) bool {
+	return hasCode(err, "unauthenticated")
 }
 
 func isUntrusted(err error) bool {
 	var untrusted *tls.CertificateVerificationError
 	return errors.As(err, &untrusted)
+}
+
+func isForAnotherHost(err error) bool {
+	return errors.As(err, new(x509.HostnameError))
 }

@@ -20,6 +20,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"regexp"
 	"strings"
 )
 
@@ -49,9 +50,9 @@ func New(config Config) (*Client, error) {
 
 // Close ends all waits with [ErrClosed], and closes the connections.
 //
-// Locks that are still held count as lost, so their contexts end. Close does
-// not release them, because their work may still be running: they end with
-// their ttl, unless another client adopts them.
+// Locks with a ttl count as lost, so their contexts end. Neither Close nor a
+// later [Lock.Release] frees them: they end with their ttl, unless another
+// client adopts them. Static locks stay held, and can still be released.
 func (c *Client) Close() error {
 	c.close()
 	for _, l := range c.leases.all() {
@@ -81,10 +82,19 @@ func (c *Client) Request(ctx context.Context, method, path string, body, result 
 
 // lockPath returns the address of a lock.
 func (c *Client) lockPath(name string) string {
-	if name == "." || name == ".." { // proxies would remove these segments
-		name = Quote(name)
+	return c.root + "/locks/" + escape(nameText(name))
+}
+
+// Proxies would remove the paths . and .., and a server would read a Redis hash
+// tag, as in {tenant}:7, as pairs.
+var needsQuotes = regexp.MustCompile(`^(\.\.?$|\{[^=:"'}\s]+\})`)
+
+// nameText returns the name of a lock in Tenure's syntax.
+func nameText(name string) string {
+	if needsQuotes.MatchString(name) {
+		return Quote(name)
 	}
-	return c.root + "/locks/" + escape(name)
+	return name
 }
 
 // escape encodes text for a path or a query. Unlike [url.PathEscape], it also

@@ -1,6 +1,7 @@
 package tenure
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unicode"
@@ -29,7 +31,8 @@ type Config struct {
 	// Default: TENURE_API_KEY.
 	APIKey string
 
-	// CA is the cluster's certificate authority: a file, or its PEM text.
+	// CA is the cluster's certificate authority: a file, or its PEM text. The
+	// file is read for each new connection, so it can be replaced.
 	// Default: TENURE_CA, else the system's authorities.
 	CA string
 
@@ -53,7 +56,8 @@ type Config struct {
 	Logger *slog.Logger
 
 	// Traceparent returns the W3C traceparent of a call's context, or "".
-	// The servers' logs name the request by its trace ID.
+	// The servers' logs name the request by its trace ID. It is not called for
+	// renewals.
 	Traceparent func(context.Context) string
 
 	isNative bool // URLs come from TENURE_ENDPOINTS, which names native ports
@@ -94,23 +98,49 @@ func unquoted(text string) string {
 	return text
 }
 
-func newTLSConfig(ca string) (*tls.Config, error) {
+// readText reads a file, whose path may begin with ~/ for the home directory.
+func readText(path string) ([]byte, error) {
+	if home, err := os.UserHomeDir(); err == nil && strings.HasPrefix(path, "~/") {
+		path = home + path[1:]
+	}
+	text, err := os.ReadFile(path)
+	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) {
+		return nil, fmt.Errorf("%s is UTF-16: save it as UTF-8", path)
+	}
+	return text, err
+}
+
+// newTLSConfig returns a function that gives the configuration with the current CA.
+func newTLSConfig(ca string) (func() *tls.Config, error) {
+	var mu sync.Mutex
+	var last []byte
 	config := &tls.Config{ClientSessionCache: tls.NewLRUClientSessionCache(0)}
-	if ca == "" {
-		return config, nil
-	}
-	pem := []byte(ca)
-	if !strings.Contains(ca, "-----BEGIN") {
-		var err error
-		if pem, err = os.ReadFile(ca); err != nil {
-			return nil, fmt.Errorf("reading the CA: %w", err)
+	read := func() (err error) {
+		pem := []byte(ca)
+		if ca != "" && !strings.Contains(ca, "-----BEGIN") {
+			if pem, err = readText(ca); err != nil {
+				return fmt.Errorf("reading the CA: %w", err)
+			}
 		}
+		if ca == "" || last != nil && bytes.Equal(pem, last) {
+			return nil
+		}
+		if bytes.Count(pem, []byte("-----BEGIN")) != bytes.Count(pem, []byte("-----END")) {
+			return errors.New("the CA is truncated: copy it again")
+		}
+		roots := x509.NewCertPool()
+		if !roots.AppendCertsFromPEM(bytes.ReplaceAll(pem, []byte("\ufeff"), nil)) {
+			return errors.New("the CA holds no PEM certificate: a server has it at /ca.crt")
+		}
+		last, config = pem, &tls.Config{RootCAs: roots, ClientSessionCache: tls.NewLRUClientSessionCache(0)}
+		return nil
 	}
-	config.RootCAs = x509.NewCertPool()
-	if !config.RootCAs.AppendCertsFromPEM(pem) {
-		return nil, errors.New("the CA holds no PEM certificate: a server has it at /ca.crt")
-	}
-	return config, nil
+	return func() *tls.Config {
+		mu.Lock()
+		defer mu.Unlock()
+		_ = read() // while the file is being replaced, the last CA serves
+		return config
+	}, read()
 }
 
 // A server ignores credentials of another form, and on loopback it then allows
@@ -123,7 +153,7 @@ func newAPIKey(given string) (func() string, error) {
 	read := func() error {
 		key := given
 		if file, ok := strings.CutPrefix(given, "@"); ok {
-			text, err := os.ReadFile(file)
+			text, err := readText(file)
 			if err != nil {
 				return fmt.Errorf("reading the API key: %w", err)
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"runtime"
 	"sync"
 	"time"
@@ -18,7 +19,9 @@ type lease struct {
 	client       *Client
 	name, token  string
 	fence        uint64
+	isStatic     bool
 	isExclusive  bool
+	permits      int  // of a semaphore
 	mayHaveDelay bool // a lock delay
 	renews       bool
 	ctx          context.Context // ends with a loss or a release
@@ -28,25 +31,22 @@ type lease struct {
 	ttl        time.Duration // 0 for a static lock
 	sent       time.Duration // when the request was sent from which the lease counts
 	length     time.Duration
+	renewals   uint32 // how many the servers have counted, from any process
 	isRenewing bool
 	isRevoked  bool
 	timer      *time.Timer
 }
 
 func newLease(ctx context.Context, c *Client, g *grant, t *terms, sent time.Duration) *lease {
-	l := &lease{client: c, name: g.Lock, token: g.Token, fence: g.Fence, sent: sent, length: forever}
-	l.isExclusive, l.mayHaveDelay = t.isExclusive, t.lockDelay > 0
+	l := &lease{client: c, name: g.Lock, token: g.Token, fence: g.Fence, permits: t.permits, sent: sent, length: forever}
+	l.isStatic, l.isExclusive, l.mayHaveDelay = t.isStatic, t.isExclusive, t.lockDelay > 0
 	if !t.isStatic {
 		l.ttl, l.length, l.renews = t.ttl, t.ttl, t.renews
 	}
 	if g.Remaining != nil {
 		l.length = min(l.length, fromMillis(*g.Remaining))
 	}
-	ctx = context.WithoutCancel(ctx)
-	for _, name := range t.names {
-		ctx = context.WithValue(ctx, heldKey{c, name}, l)
-	}
-	l.ctx, l.cancel = context.WithCancelCause(ctx)
+	l.ctx, l.cancel = context.WithCancelCause(l.mark(ctx, t.names))
 	return l
 }
 
@@ -79,8 +79,10 @@ func (l *lease) isOld(couldWait bool) bool {
 
 // start hands the lease to the program.
 func (l *lease) start() (*Lock, error) {
-	l.client.leases.add(l)
-	l.tick()
+	if l.length < forever {
+		l.client.leases.add(l)
+		l.tick()
+	}
 	if err := l.check(); err != nil {
 		return nil, err
 	}
@@ -97,7 +99,7 @@ func (l *lease) check() error {
 	l.mu.Unlock()
 	switch {
 	case l.ctx.Err() != nil:
-	case l.client.life.Err() != nil:
+	case l.isLeftByClose():
 		l.lose(ErrClosed)
 	case isDue && isRevoked:
 		l.lose(errors.New("an operator revoked it"))
@@ -107,6 +109,12 @@ func (l *lease) check() error {
 		l.lose(errors.New("its time is over"))
 	}
 	return context.Cause(l.ctx)
+}
+
+// isLeftByClose reports whether the client has left the lease to run out, or to
+// be adopted. A static lock needs no client.
+func (l *lease) isLeftByClose() bool {
+	return !l.isStatic && l.client.life.Err() != nil
 }
 
 // tick does what is due, and sets the timer for what is next.
@@ -135,11 +143,7 @@ func (l *lease) tick() {
 
 // keepAlive repeats one renewal until it is answered or the lock is lost.
 func (l *lease) keepAlive() {
-	// Without the values of the claim's context: its trace ended long ago.
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	defer context.AfterFunc(l.ctx, cancel)()
-	if err := l.renew(ctx, forever); err != nil {
+	if err := l.renew(l.ctx, forever); err != nil {
 		l.lose(fmt.Errorf("its renewal failed: %w", err))
 	}
 	l.mu.Lock()
@@ -153,16 +157,17 @@ func (l *lease) renew(ctx context.Context, patience time.Duration) error {
 	var renewed struct {
 		TTL     int64  `json:"ttl_ms"`
 		Revoked *int64 `json:"revoked_ms"`
+		Renewal uint32
 	}
 	r := l.request("PATCH", "")
-	r.patience, r.timeout = patience, l.ttl/6
+	r.isRenewal, r.patience, r.timeout = true, patience, l.ttl/6
 	a, err := l.client.send(ctx, r, &renewed)
 	if err != nil {
 		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.ttl = fromMillis(renewed.TTL)
+	l.ttl, l.renewals = fromMillis(renewed.TTL), renewed.Renewal
 	l.sent, l.length = a.sent, l.ttl
 	if renewed.Revoked != nil {
 		l.isRevoked, l.length = true, min(l.ttl, fromMillis(*renewed.Revoked))
@@ -193,7 +198,7 @@ func (l *lease) stop(cause error) bool {
 
 func (l *lease) lose(reason error) {
 	if l.stop(l.lost(reason)) {
-		l.client.log.WarnContext(l.ctx, "tenure: lock lost", "lock", l.name, "fence", l.fence, "reason", reason)
+		l.client.logAside(l.ctx, slog.LevelWarn, "tenure: lock lost", "lock", l.name, "fence", l.fence, "reason", reason)
 	}
 }
 
@@ -206,7 +211,7 @@ func (l *lease) lost(reason error) error {
 // the lock may still be running.
 func (l *lease) warnIfHeld() {
 	if l.renews && l.ctx.Err() == nil {
-		l.client.log.Warn("tenure: the program dropped a lock without releasing it, so it is held until the client is closed",
+		l.client.logAside(l.ctx, slog.LevelWarn, "tenure: the program dropped a lock without releasing it, so it is held until the client is closed",
 			"lock", l.name, "fence", l.fence)
 	}
 }

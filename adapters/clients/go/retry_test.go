@@ -105,17 +105,56 @@ func TestAProxysRefusalFailsAtOnce(t *testing.T) {
 
 func TestAnImpatientClientLeavesAFrozenServer(t *testing.T) {
 	t.Parallel()
-	client := clientOf(t, time.Second, newMock(t, silence), newMock(t, ok(`{}`)))
-	_, err := client.Push(ctx, "q", nil)
-	expect(t, err, tenure.ErrUnavailable)
-	must(client.Push(ctx, "q", nil))
+	frozen, healthy := newMock(t, silence), newMock(t, ok(granted))
+	must(clientOf(t, 1500*time.Millisecond, frozen, healthy).Inspect(ctx, "a"))
+	must(clientOf(t, 1500*time.Millisecond, frozen, healthy).Lock(ctx, "a"))
+}
+
+func TestARenewalThatTimedOutStaysOpenUntilTheNextHasTimedOut(t *testing.T) {
+	t.Parallel()
+	firstClosed, thirdSent := make(chan struct{}), make(chan struct{})
+	m := newMock(t, ok(granted),
+		func(w http.ResponseWriter, r *http.Request) { silence(w, r); close(firstClosed) },
+		func(w http.ResponseWriter, r *http.Request) {
+			for _, event := range []chan struct{}{firstClosed, thirdSent} {
+				select {
+				case <-event:
+				case <-r.Context().Done():
+					return
+				}
+			}
+			ok(`{"ttl_ms":60000}`)(w, r)
+		},
+		func(w http.ResponseWriter, r *http.Request) { close(thirdSent); silence(w, r) },
+		silence)
+	lock := must(clientOf(t, 0, m).Lock(ctx, "a", tenure.TTL(time.Minute)))
+	expect(t, tenure.Renew(lock, 100*time.Millisecond), nil)
+}
+
+func TestASlowConnectionIsUsedAgain(t *testing.T) {
+	renewed, timedOut := ok(`{"ttl_ms":30000}`), make(chan struct{})
+	slow := newMock(t, ok(granted), func(w http.ResponseWriter, r *http.Request) { <-timedOut; renewed(w, r) }, renewed)
+	next := newMock(t, func(w http.ResponseWriter, r *http.Request) { close(timedOut); silence(w, r) })
+	lock := must(clientOf(t, 0, slow, next).Lock(ctx, "a"))
+	expect(t, tenure.Renew(lock, 200*time.Millisecond), nil)
+	expect(t, tenure.Renew(lock, time.Second), nil)
+	<-slow.requests
+	equal(t, (<-slow.requests).RemoteAddr, (<-slow.requests).RemoteAddr)
+}
+
+func TestARequestFailsOnlyIfAllServersRefuseItsAPIKey(t *testing.T) {
+	unknown := refuse(401, "unauthenticated")
+	lagging, current := newMock(t, unknown, ok(`{"ttl_ms":30000}`), unknown), newMock(t, ok(granted), unknown)
+	lock := must(newClient(t, tenure.Config{URLs: []string{lagging.URL, current.URL}, APIKey: "tnr_new"}).Lock(ctx, "a"))
+	expect(t, tenure.Renew(lock, 100*time.Millisecond), nil)
+	equal(t, errors.As(tenure.Renew(lock, 100*time.Millisecond), new(*tenure.Error)), true)
 }
 
 func TestAnOldKeyIsNotSent(t *testing.T) {
 	suspends := make(chan func(time.Duration), 1)
 	pause := func(w http.ResponseWriter, r *http.Request) {
 		(<-suspends)(50 * time.Second)
-		hangUp(w, r)
+		refuse(503, "no-quorum")(w, r)
 	}
 	m := newMock(t, ok(granted), pause, refuse(409, "not-held"))
 	client := clientOf(t, time.Hour, m)
@@ -171,7 +210,27 @@ func TestTLS(t *testing.T) {
 	expect(t, err, tenure.ErrUnavailable)
 	equal(t, strings.Contains(err.Error(), "TENURE_CA"), true)
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw})
-	must(newClient(t, tenure.Config{URLs: []string{secure.Listener.Addr().String()}, CA: string(ca)}).Push(ctx, "q", nil))
+	must(newClient(t, tenure.Config{URLs: []string{secure.Listener.Addr().String()}, CA: "\ufeff" + string(ca)}).Push(ctx, "q", nil))
+
+	for want, config := range map[string]tenure.Config{
+		"names the host": {URLs: []string{strings.Replace(secure.URL, "127.0.0.1", "localhost", 1)}, CA: string(ca)},
+		"HTTPS server":   {URLs: []string{newMock(t, answer(400, "text/plain", "an HTTPS server\n")).URL}, Patience: 300 * time.Millisecond},
+		"TENURE_API_KEY": {URLs: []string{newMock(t, refuse(401, "unauthenticated")).URL}},
+	} {
+		if _, err := newClient(t, config).Inspect(ctx, "a"); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestAWatchOutlastsAFailedPoll(t *testing.T) {
+	t.Parallel()
+	m := newMock(t, ok(`{}`), answer(403, "text/html", ""), ok(`{"waiting":1}`))
+	for state, err := range clientOf(t, 0, m).Watch(ctx, "a") {
+		if expect(t, err, nil); state.Waiting == 1 {
+			break
+		}
+	}
 }
 
 func TestEitherPortOfAServerWorks(t *testing.T) {
