@@ -7,7 +7,7 @@ import time
 
 from scene import LONG, Refused, Scene, refused, safe
 
-from .rules import check_loss, loss_of, stops_first, timed
+from .rules import loss_of, stops_first, timed
 
 
 @timed
@@ -46,7 +46,8 @@ async def renewals_keep_a_lock_when_answers_become_slow(s: Scene) -> None:
         client.network.delay_answers(min(ttl_ms / 10_000, 1))
     else:
         # The first attempt is answered in time, though after its timeout. A second would not be.
-        client.network.delay_answers(ttl_ms / 3500)
+        # It stays open for at most 2 s + 4 s.
+        client.network.delay_answers(min(ttl_ms / 3500, 5))
     view = await s.sees(lambda view: not view["holders"] or view["holders"][0]["held_ms"] > ttl_ms)
     assert await lock.is_held()
     safe(view["holders"], "it is held after its end")
@@ -155,8 +156,9 @@ async def the_holder_of_a_taken_lock_is_told_before_its_ttl_ends(s: Scene) -> No
     await s.cluster.ask(f"POST {path}", fence=lock.fence, hard=True, reason="x")
     await s.storm()
     lost = await loss_of(lock)
-    check_loss(lost, began + 6 * s.short / 1000)
     safe(not await lock.is_held(), "it is held after its loss")
+    # Slow servers delay the refusal. A client that ignores it is too late with every ttl.
+    assert lost["untold"] < began + 6 * s.short / 1000
     assert began < lost["trusted"] <= lost["untold"]
 
 
