@@ -43,6 +43,8 @@ class Attempt:
 class Core(unittest.TestCase):
     """The test is the runtime. `serve` decides each attempt; `None` is silence."""
 
+    has_threads = False
+
     def setUp(self) -> None:
         self.time = 0.0
         self.attempts: list[Attempt] = []

@@ -134,7 +134,7 @@ class AsyncClaim(BaseClaim[Granted]):
         return await runtime.run(self._acquire(runtime, blocking, timeout))
 
     async def release(self) -> None:
-        """Releases the last grant that this task got from `acquire`, or else the only one."""
+        """Releases the last grant that this task got from `acquire`."""
         if lock := self._to_release(asyncio.current_task()):
             await lock.release()
 
@@ -149,7 +149,7 @@ class AsyncClaim(BaseClaim[Granted]):
 
     async def __aenter__(self) -> Granted:
         runtime, where = self._loops.current(), place()
-        lock = await runtime.run(self._obtain(runtime, self._spec.wait, is_block=True))
+        lock = await runtime.run(self._obtain(runtime, self._spec.wait, where))
         self._blocks[Block(lock, where, runtime.caller(), _Body(lock._lease).close)] = None
         return lock
 

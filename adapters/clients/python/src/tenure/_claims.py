@@ -7,9 +7,9 @@ from typing import Generic, Literal, TypeVar
 
 from . import _nesting
 from ._errors import Deadlock, NotAcquired
-from ._frames import Place, Scope
-from ._grants import ClaimSpec, obtain
-from ._held import Held
+from ._frames import Place
+from ._grants import ClaimSpec, adopt, obtain
+from ._held import Held, HeldItem
 from ._lease import Runtime
 from ._requests import inspect
 from ._steps import Steps
@@ -23,7 +23,7 @@ class Block(Generic[Granted]):
     """An open `with` block."""
 
     lock: Granted
-    place: Place | None
+    place: Place
     caller: object
     close: Callable[[], bool] | None = None
     """With asyncio: stops a loss from cancelling the body, and tells whether only a loss did."""
@@ -37,16 +37,17 @@ class BaseClaim(Generic[Granted]):
         # Dictionaries keep their order, and need no mutex for one change.
         self._blocks: dict[Block[Granted], None] = {}
         self._acquired: dict[Granted, object] = {}
-        self._releasers: weakref.WeakSet[object] | None = None
+        self._acquirers: weakref.WeakSet[object] = weakref.WeakSet()
 
-    def _obtain(
-        self, runtime: Runtime, wait: float, is_block: bool, scope: Scope | None = None
-    ) -> Steps[Granted]:
-        spec, caller = self._spec, runtime.caller()
-        if outer := _nesting.enclosing(spec, wait, caller):
+    def _obtain(self, runtime: Runtime, wait: float, block: Place | None) -> Steps[Granted]:
+        spec = self._spec
+        if outer := _nesting.enclosing(spec, wait, runtime.caller(), block):
             lock = self._kind(outer._lease, outer._first or outer)
         else:
-            lease = yield from obtain(spec, runtime, wait)
+            if spec.token is None:
+                lease = yield from obtain(spec, runtime, wait)
+            else:
+                spec, lease = yield from adopt(spec, runtime, spec.token)
             lock = self._kind(lease)
             lease.start(lock if spec.renew else None)
             try:
@@ -60,8 +61,8 @@ class BaseClaim(Generic[Granted]):
                     yield from lock._ending.abandon()
                 raise
         # Another thread may release the result of `acquire`, so a wait for it is no mistake.
-        if is_block or spec.reentrant:
-            _nesting.record(spec, lock, caller, scope)
+        if block or spec.reentrant:
+            _nesting.record(spec, lock, runtime, block)
         return lock
 
     def _acquire(
@@ -71,54 +72,53 @@ class BaseClaim(Generic[Granted]):
             raise ValueError("blocking=False tries once, and takes no timeout")
         wait = self._spec.wait if timeout is None else timeout_seconds("timeout", timeout)
         try:
-            lock = yield from self._obtain(runtime, wait if blocking else 0, is_block=False)
+            lock = yield from self._obtain(runtime, wait if blocking else 0, None)
         except NotAcquired as error:
             is_try = not blocking or timeout is not None
             if not is_try or isinstance(error, Deadlock) or error.code == "cancelled":
                 raise
             return False
-        self._forget_released()
-        self._acquired[lock] = runtime.caller()
+        self._forget_ended()
+        self._acquired[lock] = caller = runtime.caller()
+        self._acquirers.add(caller)
         return lock
 
-    def _forget_released(self) -> None:
+    def _forget_ended(self) -> None:
+        """A lost lock stays while its caller holds an earlier one, which a release would hit."""
+        holders = set()
         for lock, caller in self._acquired.copy().items():
-            if not lock._is_open():
-                if self._releasers is None:
-                    self._releasers = weakref.WeakSet()
-                self._releasers.add(caller)
+            if lock._is_open() and (caller in holders or not lock._lease.loss()):
+                holders.add(caller)
+            else:
                 self._acquired.pop(lock, None)
 
     def _to_release(self, caller: object) -> Granted | None:
-        """The lock that `release` means, unless it is released."""
-        self._forget_released()
-        acquired = self._acquired.copy()
-        has_released = self._releasers is not None and caller in self._releasers
-        locks = [lock for lock, owner in acquired.items() if owner is caller]
-        if not locks and len(acquired) == 1 and not has_released:
-            locks = list(acquired)
-        if locks:
-            return locks[-1]
-        if acquired:
+        """The lock that `release` means, unless it is released. It is never another caller's."""
+        for lock, owner in reversed(self._acquired.copy().items()):
+            if owner is caller and (lock._is_open() or lock._ending.is_detached):
+                return lock
+        if caller not in self._acquirers:
             raise RuntimeError(
-                "other threads or tasks hold this claim: release the lock that acquire() returned"
+                "release() needs an earlier acquire() of this claim in the same thread or task: "
+                "elsewhere, release the lock that acquire() returned"
             )
-        if self._releasers is None:
-            raise RuntimeError("release() needs an earlier acquire() of this claim")
         return None
 
-    def _take_block(self, where: Place | None, caller: object) -> Block[Granted]:
+    def _take_block(self, where: Place, caller: object) -> Block[Granted]:
         """Removes the block that is ending."""
         blocks = list(self._blocks)
         if len(blocks) != 1:
-            # An exit stack or a fixture may leave a block in another function than it entered it.
-            blocks = [block for block in blocks if where and block.place == where] or [
-                block for block in blocks if block.caller is caller
-            ]
+            blocks = _matching(blocks, where, caller) or self._interchangeable(blocks)
         if not blocks:
             raise RuntimeError("cannot tell which block has ended: make a new claim for each block")
         del self._blocks[blocks[-1]]
         return blocks[-1]
+
+    def _interchangeable(self, blocks: list[Block[Granted]]) -> list[Block[Granted]]:
+        """The blocks whose end leaves a lock or a permit for each block that goes on."""
+        if issubclass(self._kind, HeldItem):
+            return []
+        return [block for block in blocks if not block.lock.held] or blocks
 
     def _holder(self, runtime: Runtime) -> Steps[str | None]:
         if not self._spec.names:
@@ -128,3 +128,12 @@ class BaseClaim(Generic[Granted]):
             if state.holders:
                 return state.holder
         return None
+
+
+def _matching(blocks: list[Block[Granted]], where: Place, caller: object) -> list[Block[Granted]]:
+    if any(block.place.call == where.call for block in blocks):
+        return []  # a pool enters and leaves the blocks, so neither function nor thread tells
+    # An exit stack or a fixture may leave a block in another function than it entered it.
+    return [block for block in blocks if block.place.run == where.run] or [
+        block for block in blocks if block.caller is caller
+    ]

@@ -80,7 +80,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
             permits = 1 if permits is None else permits
             mode |= {"permits": permits, "capacity": capacity}
             del fields["permits"]
-        if isinstance(name, str | bytes) or not isinstance(name, Sequence):
+        if isinstance(name, str | bytes | bytearray) or not isinstance(name, Sequence):
             names: tuple[str, ...] = (lock_name(name),)
             path, fields = servers.lock_path(names[0]), fields | mode
         elif names := tuple(dict.fromkeys(map(lock_name, name))):

@@ -13,6 +13,7 @@ import io
 import re
 import socket
 import ssl
+import sys
 from collections import deque
 from typing import Any
 from urllib.parse import urlsplit
@@ -24,6 +25,9 @@ from ._time import now
 _IDLE_CONNECTIONS_MAX = 64
 # Each change of a socket's timeout is a system call, so it may be off by so much.
 _TIMEOUT_SLACK = 0.01
+_NETWORK_ERRORS = (ConnectionError, socket.gaierror, ssl.SSLError)
+_SOCKET_MODULES = ("socket", "ssl", "gevent", "eventlet")
+_TIMED_OUT = re.compile(r"(.*The \w+ operation )?timed out")
 _HEADERS = re.compile(rb"\r\n(lock-index|content-length|transfer-encoding|connection): *([^\r]*)")
 
 
@@ -80,6 +84,16 @@ def _parts(url: str) -> tuple[bool, str, int, str]:
     return is_tls, parts.hostname or "", parts.port or (443 if is_tls else 80), parts.path
 
 
+def patched_gevent() -> Any:
+    """The module `gevent`, if it has patched the sockets."""
+    return sys.modules["gevent"] if socket.socket.__module__.startswith("gevent") else None
+
+
+def _hub() -> object:
+    """A socket of gevent works only in the system's thread that made it. Each has its own hub."""
+    return (gevent := patched_gevent()) and gevent.get_hub()
+
+
 class _Connection:
     """A socket to one server."""
 
@@ -92,7 +106,7 @@ class _Connection:
             context = tls_context(send.authorities)
             self.socket = context.wrap_socket(self.socket, server_hostname=host)
         self._timeout = self.answer_timeout = send.timeout
-        self.idle_since = 0.0
+        self.idle_since, self.hub = 0.0, _hub()
 
     def _within(self, seconds: float) -> "socket.socket":
         assert self.socket, "only its exchange closes a connection that is in use"
@@ -208,27 +222,24 @@ def _reusable(idle: deque[_Connection], send: Send) -> _Connection | None:
     if send.needs_new_connection or now() - connection.idle_since > IDLE_MAX:
         idle.clear()
         return None
-    return connection
+    return connection if connection.hub is _hub() else None
 
 
 def _is_timeout(error: Exception) -> bool:
     """Whether a socket's timeout has passed. Raises the error if it is the program's own."""
-    if not isinstance(error, TimeoutError) or error.errno is not None:
+    if not isinstance(error, OSError) or isinstance(error, _NETWORK_ERRORS):
         return False
-    # A signal handler that enforces a time limit often raises `TimeoutError`, too.
+    # A time limit often raises an `OSError`, too: in a signal handler, or through gevent.
     trace = error.__traceback__
     while trace and trace.tb_next:
         trace = trace.tb_next
     module = trace.tb_frame.f_globals.get("__name__", "") if trace else ""
-    if module != __name__ and module.partition(".")[0] not in (
-        "socket",
-        "ssl",
-        "gevent",
-        "eventlet",
-    ):
+    is_timeout = isinstance(error, TimeoutError) and bool(_TIMED_OUT.fullmatch(str(error)))
+    is_from_socket = module == __name__ or module.partition(".")[0] in _SOCKET_MODULES
+    if not is_from_socket or (error.errno is None and not is_timeout):
         raise error
     error.__traceback__ = None  # gevent raises one object again and again, with all its frames
-    return True
+    return is_timeout
 
 
 def _failure(error: Exception) -> Exception:

@@ -31,38 +31,33 @@ class Ending:
     def __init__(self, lease: Lease) -> None:
         self._lease = lease
         self._calls: dict[Verb, _Call] = {}
-        self._is_detached = False
+        self.is_detached = False
         # Whether nothing is left to send.
         self.is_settled = False
 
     def detach(self) -> None:
         """Leaves the lease to another holder."""
-        self._is_detached = self.is_settled = True
+        self.is_detached = self.is_settled = True
         self._lease.stop()
 
     def call(self, verb: Verb) -> Steps[None]:
-        """Ends the lease at the holder's call. Only `done` fails after a loss."""
+        """Ends the lease at the holder's call. Only `done` fails if the grant has ended."""
         lease, calls = self._lease, self._calls
         lease.refuse_in_child()
-        if self._is_detached:
+        if self.is_detached:
             raise self._too_late(verb, "detach")
         lease.stop()
         if verb in calls and calls[verb].has_succeeded:
             return
         loss = lease.loss()
         others = {other: call for other, call in calls.copy().items() if other != verb}
-        ended_by = [other for other, call in others.items() if call.has_succeeded]
-        if verb == "done" and others:
-            raise loss or self._too_late(verb, next(iter(others)))
-        if ended_by:
-            if verb == "fail" and not loss:
-                raise self._too_late(verb, ended_by[0])
-        elif loss:
-            yield from self._in_background(verb)
-            if verb == "done" and not calls[verb].has_succeeded:
-                raise loss
-        else:
+        if verb == "done":
+            if others:
+                raise loss or self._too_late(verb, next(iter(others)))
+            # Also after a loss: the servers may still accept it, and only their answer tells.
             yield from self._in_foreground(verb)
+        elif not any(call.has_succeeded for call in others.values()):
+            yield from self._in_background(verb) if loss else self._in_foreground(verb)
 
     def _too_late(self, verb: Verb, earlier: str) -> TenureError:
         name = self._lease.grant["lock"]

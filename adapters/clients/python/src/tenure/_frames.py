@@ -6,44 +6,82 @@ then serves others. Nothing here keeps a frame, which would keep the function's 
 
 import inspect
 import sys
+import weakref
+from dataclasses import dataclass, field
+from opcode import opname
 from types import CodeType, FrameType
 
 # One run of a function.
-Place = tuple[int, CodeType]
-# The runs that a block is part of, with the instruction at which each entered it.
-Scope = dict[Place, int]
+Run = tuple[int, CodeType]
 _DELEGATES = ("__enter__", "__exit__", "__aenter__", "__aexit__")
+_STACK_ENTRIES = ("enter_context", "enter_async_context")
+_GENERATORS = inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
+# The instruction with which a `with` statement begins, and those that lead from it to the call.
+_WITH = ("BEFORE_WITH", "BEFORE_ASYNC_WITH", "LOAD_SPECIAL")
+_CALLING = ("CACHE", "CALL", "GET_AWAITABLE", "LOAD_CONST", "EXTENDED_ARG", "SEND", "YIELD_VALUE")
 
 
-def _user(frame: FrameType | None) -> FrameType | None:
-    """Skips the context managers that only pass the call on."""
-    while frame and (
-        frame.f_code.co_name in _DELEGATES or frame.f_globals.get("__name__") == "contextlib"
-    ):
-        frame = frame.f_back
-    return frame
+@dataclass(slots=True)
+class Place:
+    """Where a block is entered or left."""
+
+    run: Run | None = None
+    call: tuple[CodeType, int] | None = None
+    """The instruction. A pool calls both `__enter__` and `__exit__` from the same one."""
+    scope: dict[Run, int] = field(default_factory=dict)
+    """That run, and if it is a generator, its user, each with its instruction."""
+    statements: list[Run] = field(default_factory=list)
+    """The runs that cannot go on beyond their `with` statement while the block is open."""
+    stack: weakref.ref[object] | None = None
+    """The exit stack that enters the block."""
 
 
-def place() -> Place | None:
-    """Where the block is that the caller enters or leaves."""
-    frame = _user(sys._getframe(1))
-    return frame and (id(frame), frame.f_code)
-
-
-def scope() -> Scope:
-    """The function with the block that the caller enters, and if it is a generator, its user."""
-    found, frame = {}, _user(sys._getframe(1))
+def place() -> Place:
+    """The place of the block that the caller enters or leaves."""
+    found, is_statement = Place(), True
+    frame: FrameType | None = sys._getframe(1)
     while frame:
-        found[id(frame), frame.f_code] = frame.f_lasti
-        frame = _user(frame.f_back) if frame.f_code.co_flags & inspect.CO_GENERATOR else None
+        code = frame.f_code
+        if frame.f_globals.get("__name__") == "contextlib":
+            if code.co_name in _STACK_ENTRIES:
+                is_statement = False
+                found.stack = found.stack or weakref.ref(frame.f_locals["self"])
+        elif code.co_name not in _DELEGATES:
+            run = id(frame), code
+            if not found.run:
+                found.run, found.call = run, (code, frame.f_lasti)
+            found.scope[run] = frame.f_lasti
+            if is_statement := is_statement and _begins_with_statement(frame):
+                found.statements.append(run)
+            if not code.co_flags & _GENERATORS:
+                break
+        frame = frame.f_back
     return found
 
 
-def is_inside(block: Scope) -> bool:
-    """Whether the caller runs in this scope. A pool's next job is at the same instruction."""
+def _begins_with_statement(frame: FrameType) -> bool:
+    code, at = frame.f_code.co_code, frame.f_lasti
+    while at > 0 and opname[code[at]] in _CALLING:
+        at -= 2
+    return opname[code[at]] in _WITH
+
+
+def _running() -> dict[Run, int]:
+    found: dict[Run, int] = {}
     frame: FrameType | None = sys._getframe(1)
     while frame:
-        if block.get((id(frame), frame.f_code), frame.f_lasti) != frame.f_lasti:
-            return True
+        found[id(frame), frame.f_code] = frame.f_lasti
         frame = frame.f_back
-    return False
+    return found
+
+
+def is_in_scope(block: Place, inner: Place | None) -> bool:
+    """Whether the caller goes on from the entry of the block, and is not a pool's next job."""
+    if inner and inner.stack and block.stack and inner.stack() is block.stack():
+        return True
+    return any(block.scope.get(run, at) != at for run, at in _running().items())
+
+
+def is_in_statement(block: Place) -> bool:
+    """Whether the block cannot end before the caller returns."""
+    return not _running().keys().isdisjoint(block.statements)

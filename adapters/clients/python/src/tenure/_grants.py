@@ -42,8 +42,6 @@ class ClaimSpec:
 
 def obtain(spec: ClaimSpec, runtime: Runtime, wait: float) -> Steps[Lease]:
     """Waits for the grant. If it is interrupted, it leaves neither ticket nor grant."""
-    if spec.token is not None:
-        return (yield from _adopt(spec, runtime, spec.token))
     fields = {**spec.fields, "holder": spec.fields["holder"] or default_holder()}
     until, misses = now() + wait, 0
     while True:
@@ -111,18 +109,20 @@ def _withdraw(spec: ClaimSpec, runtime: Runtime, claim: Request) -> Steps[None]:
         log.info("the withdrawal of a claim at %s ended with: %s", spec.path, error)
 
 
-def _adopt(spec: ClaimSpec, runtime: Runtime, token: str) -> Steps[Lease]:
-    """Renews a grant to learn its deadline. A static lock has no renewal, and is verified."""
+def adopt(spec: ClaimSpec, runtime: Runtime, token: str) -> Steps[tuple[ClaimSpec, Lease]]:
+    """Verifies a grant to learn its mode, and renews it to learn its deadline, if it has one."""
     servers = spec.servers
+    answer = yield from ask(servers, Request("POST", f"{spec.path}:verify", token=token), runtime)
+    found = answer.body
+    if not found["held"]:
+        raise LockLost("lost", f"the grant of {spec.names[0]} has ended")
+    spec = replace(spec, shared=found["mode"] == "shared", permits=found.get("permits") or 0)
+    spec.capacity = found.get("capacity")
     try:
         answer = yield from ask(servers, Request("PATCH", spec.path, token=token), runtime)
     except TenureError as error:
         if error.code != "not-leased":
             raise
-        verify = Request("POST", f"{spec.path}:verify", token=token)
-        answer = yield from ask(servers, verify, runtime)
-        if not answer.body["held"]:
-            raise LockLost("lost", f"the grant of {spec.names[0]} has ended") from None
     body = answer.body
     grant = GrantBody(
         lock=body["lock"], token=token, fence=body["fence"], ttl_ms=body.get("ttl_ms"), holder=""
@@ -132,4 +132,4 @@ def _adopt(spec: ClaimSpec, runtime: Runtime, token: str) -> Steps[Lease]:
     if grant["ttl_ms"]:
         lease.extend(answer)
     yield from lease.confirm()
-    return lease
+    return spec, lease

@@ -28,6 +28,8 @@ _CONFIRMATIONS_MAX = 3
 class Runtime(Spawner, Protocol):
     """Where the background work of a lease runs: in threads, or in an event loop."""
 
+    has_threads: bool
+
     def watch(self, lease: "Lease") -> None:
         """Calls `on_alarm` of the lease whenever its `alarm` has passed."""
 
@@ -126,17 +128,28 @@ class Lease:
     def on_alarm(self) -> bool:
         """Reports a loss that is due. Returns whether the caller must run `renew`."""
         if self.is_ended or self.loss():
-            self.lose("it was not renewed")
+            self.lose("it was not renewed", self._warn_in_background)
             return False
         if self._is_renewing or self._owner is None or now() < self._sent + self._ttl / 3:
             return False
         if self._owner() is None:
             self._owner = None
-            text = "the lock %s is no longer renewed, because the program has no reference to it"
-            log.warning(f"{text}: use `with`, or keep the result of acquire()", self.grant["lock"])
+            self._warn_in_background(
+                f"the lock {self.grant['lock']} is no longer renewed, because the program has no "
+                "reference to it: use `with`, or keep the result of acquire()"
+            )
         self._is_renewing = self._owner is not None
         self.alarm = self._until
         return self._is_renewing
+
+    def _warn_in_background(self, text: str) -> None:
+        """A log handler may block, above all in an outage, and the timer must not."""
+
+        def warn() -> Steps[None]:
+            log.warning(text)
+            yield from ()
+
+        self.runtime.spawn(warn(), is_cleanup=True)
 
     def renew(self) -> Steps[None]:
         """Repeats a renewal until it is answered, or the lease is lost or ended."""
@@ -157,6 +170,7 @@ class Lease:
     def _ask_renewal(self, deadline: Callable[[], float] | None) -> Steps[Answer]:
         timeout, token = min(self._ttl / 6, FIRST_TIMEOUT), self.grant["token"]
         request = Request("PATCH", self.path, token=token, timeout=timeout, deadline=deadline)
+        request.overlaps = True
         return ask(self.servers, request, self.runtime)
 
     def extend(self, answer: Answer) -> None:
@@ -170,13 +184,14 @@ class Lease:
         self._sent, self.revoked = answer.sent, revoked_ms is not None
         self._until = self._deadline(answer.sent, renewed.get("remaining_ms"), revoked_ms)
 
-    def lose(self, why: str) -> None:
+    def lose(self, why: str, warn: Callable[[str], object] = log.warning) -> None:
         """Tells the holder of a loss. Releases nothing, since its work may still go on."""
+        is_news = not self.is_ended and not self._has_notified and not self.is_inherited()
         if not self.is_ended:
             self.record_loss(why)
-            if not self._has_notified and not self.is_inherited():
-                log.warning("lost the lock %s: %s", self.grant["lock"], self._loss)
         self._notify()
+        if is_news:
+            warn(f"lost the lock {self.grant['lock']}: {self._loss}")
 
     def record_loss(self, why: str) -> None:
         """Makes `loss` report this reason, unless it has one."""

@@ -61,6 +61,8 @@ async def _open_sessions() -> AsyncGenerator[_Sessions, None]:
 class Loop:
     """The connections, the timer and the background work of one client in one event loop."""
 
+    has_threads = False
+
     def __init__(self, loop: asyncio.AbstractEventLoop, loops: "Loops") -> None:
         self.loop, self.loops = loop, loops
         self._opener: AsyncGenerator[_Sessions, None] | None = None

@@ -45,6 +45,8 @@ class Request:
     """For a claim that waits: the end of its wait."""
     poll: float = 0
     """For a long poll: how long the server may stay silent."""
+    overlaps: bool = False
+    """For a renewal: an attempt that has timed out stays open beside the next."""
 
     def encode(self) -> tuple[str, bytes | None]:
         """The target and the body of the next attempt."""
@@ -99,11 +101,12 @@ def decode(request: Request, response: Response) -> Any:
         retry_after = (body.get("retry_after_ms") or 0) / 1000
         raise Failed(f"{body['detail']} ({body['code']})", retry_after=retry_after)
     for warning in body.get("warnings", ()):
-        _log_once(warning, body.get("lock"))
+        log_once(warning, body.get("lock"))
     return body
 
 
-def _log_once(warning: str, lock: str | None) -> None:
+def log_once(warning: str, lock: str | None = None) -> None:
+    """Logs a warning, unless its text was logged before."""
     if warning not in _logged:
         if len(_logged) >= _WARNINGS_REMEMBERED:
             _logged.clear()

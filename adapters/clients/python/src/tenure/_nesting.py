@@ -6,13 +6,17 @@ The context only stores the blocks: a new task inherits it, and a thread of a po
 
 import math
 import weakref
+from collections import Counter
 from contextvars import ContextVar
 from dataclasses import dataclass
 
 from ._errors import Deadlock
-from ._frames import Scope, is_inside
+from ._frames import Place, is_in_scope, is_in_statement
 from ._grants import ClaimSpec
 from ._held import Held
+from ._lease import Runtime
+from ._messages import log_once
+from ._names import lock_name
 
 
 @dataclass(slots=True)
@@ -22,45 +26,70 @@ class _Entry:
     spec: ClaimSpec
     lock: weakref.ref[Held]
     caller: weakref.ref[object]
-    scope: Scope | None
+    place: Place | None
+    in_thread: bool
 
 
 _entries: ContextVar[tuple[_Entry, ...]] = ContextVar("tenure", default=())
 
 
-def record(spec: ClaimSpec, lock: Held, caller: object, scope: Scope | None) -> None:
+def record(spec: ClaimSpec, lock: Held, runtime: Runtime, place: Place | None) -> None:
     """Notes that the caller's further claims are nested in this lock, as long as it is held."""
     if spec.names:
         kept = (old for old in _entries.get() if (held := old.lock()) and held.held)
-        _entries.set((*kept, _Entry(spec, weakref.ref(lock), weakref.ref(caller), scope)))
+        caller = weakref.ref(runtime.caller())
+        _entries.set((*kept, _Entry(spec, weakref.ref(lock), caller, place, runtime.has_threads)))
 
 
-def enclosing(spec: ClaimSpec, wait: float, caller: object) -> Held | None:
+def enclosing(spec: ClaimSpec, wait: float, caller: object, place: Place | None) -> Held | None:
     """The lock that the claim re-enters, if any. Raises `Deadlock` if it would wait for itself."""
-    wanted, blocked = set(spec.names), None
-    permits = dict.fromkeys(wanted, spec.permits)
+    outers: list[tuple[_Entry, set[str]]] = []
     for entry in _entries.get():
         lock, outer = entry.lock(), entry.spec
         if not lock or entry.caller() is not caller or not lock.held:
             continue
-        common = wanted.intersection(outer.names)
+        common = {*outer.names, lock_name(lock.name)}.intersection(spec.names)
         if not common or outer.servers.scope != spec.servers.scope:
             continue
-        if entry.scope and not is_inside(entry.scope):
+        if entry.in_thread and entry.place and not is_in_scope(entry.place, place):
             continue
-        if spec.permits or outer.permits:
-            if spec.capacity == outer.capacity:  # the servers refuse any other mix at once
-                for name in common:
-                    permits[name] += outer.permits
-                    if permits[name] > (spec.capacity or 0):
-                        blocked = name
-        elif spec.reentrant and common == wanted and (spec.shared or not outer.shared):
+        has_mode = not outer.permits and (spec.shared or not outer.shared)
+        if spec.reentrant and has_mode and len(common) == len(spec.names):
             return lock
-        elif not (spec.shared and outer.shared):
-            blocked = min(common)
-    if blocked is None or not wait or spec.token is not None:
-        return None
-    advice = "release it first" if spec.reentrant or spec.permits else "pass reentrant=True"
-    # A wait with an end fails with the code that it would have had at that end.
-    code = "deadlock" if wait == math.inf else "wait-timeout"
-    raise Deadlock(code, f"this thread or task would wait for its own lock {blocked}: {advice}")
+        outers.append((entry, common))
+    if wait and spec.token is None and (blocked := _blocked(spec, outers)):
+        _report(spec, wait, blocked, outers)
+    return None
+
+
+def _report(
+    spec: ClaimSpec, wait: float, blocked: str, outers: list[tuple[_Entry, set[str]]]
+) -> None:
+    # Any other lock may end during the wait: it expires, or was handed to another thread or task.
+    lasting = [
+        (entry, common)
+        for entry, common in outers
+        if entry.spec.renew and entry.place and is_in_statement(entry.place)
+    ]
+    if name := _blocked(spec, lasting):
+        advice = "release it first" if spec.reentrant or spec.permits else "pass reentrant=True"
+        # A wait with an end fails with the code that it would have had at that end.
+        code = "deadlock" if wait == math.inf else "wait-timeout"
+        raise Deadlock(code, f"this thread or task would wait for its own lock {name}: {advice}")
+    log_once(f"a thread or task waits for the lock {blocked}, which it has taken itself")
+
+
+def _blocked(spec: ClaimSpec, outers: list[tuple[_Entry, set[str]]]) -> str | None:
+    """A lock that the claim cannot get while these entries last."""
+    permits: Counter[str] = Counter()
+    for entry, common in outers:
+        outer = entry.spec
+        if not spec.permits and not outer.permits:
+            if not (spec.shared and outer.shared):
+                return min(common)
+        elif spec.capacity == outer.capacity:  # the servers refuse any other mix at once
+            for name in common:
+                permits[name] += outer.permits
+                if permits[name] + spec.permits > (spec.capacity or 0):
+                    return name
+    return None

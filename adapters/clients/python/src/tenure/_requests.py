@@ -126,6 +126,8 @@ def request(
     raw = Request(method, path, fields, token)
     if method != "GET":
         raw = change(method, path, fields, token)
+    if fields.get("seq") is not None:  # in a session, that number takes the place of the key
+        raw.key = None
     raw.headers = headers or {}
     wait, wait_ms = fields.get("wait"), fields.get("wait_ms")
     if isinstance(wait, int | float):  # the servers read a bare number as milliseconds

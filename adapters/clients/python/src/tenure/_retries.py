@@ -5,6 +5,7 @@ This is "Send a request" and "Wait for a lock" of docs/RETRIES.md.
 
 import math
 import random
+from dataclasses import dataclass
 
 from ._errors import Unavailable, refusal
 from ._messages import FIRST_TIMEOUT, Answer, Request, decode
@@ -16,6 +17,8 @@ from ._time import now
 _PAUSE_MIN, _PAUSE_MAX = 0.05, 0.5
 _CHECK_AFTER = 2.0
 _CHECK_POLL = 0.25
+# How often a renewal looks for the answer to its earlier attempt.
+_LATE_POLL = 0.02
 _RECONNECT_MIN, _RECONNECT_MAX = 5.0, 20.0
 # The least time that a waiting claim's new connection gets before the old one is closed.
 _OVERLAP = 0.25
@@ -27,6 +30,16 @@ def ask(servers: Servers, request: Request, spawner: Spawner) -> Steps[Answer]:
     return _Attempts(servers, request, spawner).run()
 
 
+@dataclass(slots=True)
+class _Sent:
+    """An attempt that awaits its answer."""
+
+    exchange: Exchange
+    server: Server
+    url: str
+    at: float
+
+
 class _Attempts:
     """The attempts of one request."""
 
@@ -35,10 +48,12 @@ class _Attempts:
         self._timeout = servers.first_timeout(request.timeout)
         self._patient_since = now() + request.poll
         self._reconnect_after = _RECONNECT_MIN
-        self._traceparent = servers.traceparent and servers.traceparent()
+        self._traceparent = servers.trace()
         # After a failure, the idle connections may be broken too.
         self._needs_new_connection = False
         self._failures: dict[Server, Failed] = {}
+        # The last attempt that timed out, if attempts overlap.
+        self._overdue: _Sent | None = None
 
     def _left(self) -> float:
         """The time until the request fails."""
@@ -49,23 +64,25 @@ class _Attempts:
         return since + self._servers.patience - now()
 
     def run(self) -> Steps[Answer]:
+        try:
+            return (yield from self._rounds())
+        finally:
+            self._keep_open(None)
+
+    def _rounds(self) -> Steps[Answer]:
         servers, request = self._servers, self._request
         turn, tried, pause, retry_after = servers.preferred, 0, _PAUSE_MIN, 0.0
         # The index is read before the clock: one from after a long pause would let a copy pass.
         while (index := servers.index) and self._left() > 0 and now() < request.last_attempt:
             server = servers.all[turn]
             try:
-                answer = yield from self._at_either_port(server, index)
+                return (yield from self._at_either_port(server, index))
             except Failed as failure:
+                _forget_frames(failure)
                 if failure.kind == "late" and servers.index != index:
                     continue
                 self._on_failure(server, failure)
                 retry_after = max(retry_after, failure.retry_after)
-            else:
-                servers.preferred = turn
-                if answer.status >= 400:
-                    raise refusal(answer.body)
-                return answer
             following = (turn + 1) % len(servers.all)
             if servers.preferred == turn:
                 servers.preferred = following
@@ -74,7 +91,11 @@ class _Attempts:
                 break
             if tried % len(servers.all) == 0:
                 seconds = max(pause * random.uniform(0.5, 1), min(retry_after, self._timeout))
-                yield Sleep(max(min(seconds, self._left()), 0))
+                seconds = max(min(seconds, self._left()), 0)
+                if not self._overdue:
+                    yield Sleep(seconds)
+                elif answer := (yield from self._late_answer(seconds)):
+                    return answer
                 pause, retry_after = min(2 * pause, _PAUSE_MAX), 0
         what = _NO_SERVER if self._all_failed("refused") else "no server served the request"
         why = (f"{at.address.url}: {self._failures.get(at, 'not asked')}" for at in servers.all)
@@ -83,8 +104,7 @@ class _Attempts:
     def _on_failure(self, server: Server, failure: Failed) -> None:
         request = self._request
         log.info("%s %s%s failed: %s", request.method, server.address.url, request.path, failure)
-        # A copy has no traceback, which would refer to the frames of the program, and its locks.
-        self._failures[server] = Failed(str(failure), failure.kind)
+        self._failures[server] = failure
         self._needs_new_connection = True
         if failure.kind == "timeout":
             self._timeout = min(2 * self._timeout, TIMEOUT_MAX)
@@ -99,30 +119,63 @@ class _Attempts:
         try:
             return (yield from self._attempt(server, address.url, index))
         except Failed as first:
+            _forget_frames(first)
             is_wrong = first.kind == "not-http" or (first.kind == "refused" and address.is_lowered)
             if not is_wrong or not address.fallback:
                 raise
             try:
                 return (yield from self._attempt(server, address.fallback, index))
             except Failed as second:
+                _forget_frames(second)
                 if second.kind not in ("refused", "not-http"):
                     raise
             raise
 
     def _attempt(self, server: Server, url: str, index: str) -> Steps[Answer]:
-        servers, request = self._servers, self._request
-        sent = now()
-        timeout = max(min(self._timeout, self._left()), 0.001)
+        request, at = self._request, now()
         if request.waits_until is not None:
-            response = yield from self._wait(server, url, index, request.waits_until)
-        else:
-            exchange: Exchange = yield self._send(url, index, timeout)
-            try:
-                response = yield Receive(exchange, sent + request.poll + timeout - now())
-            finally:
-                exchange.close()
-        if response is None:
+            if response := (yield from self._wait(server, url, index, request.waits_until)):
+                return self._answer(server, url, at, response)
             raise Failed("no answer", "timeout")
+        if self._overdue and (answer := (yield from self._late_answer(0))):
+            return answer
+        timeout = max(min(self._timeout, self._left()), 0.001)
+        sent = _Sent((yield self._send(url, index, timeout)), server, url, at)
+        try:
+            while True:
+                left = at + request.poll + timeout - now()
+                seconds = min(left, _LATE_POLL) if self._overdue else left
+                if response := (yield Receive(sent.exchange, seconds)):
+                    return self._answer(server, url, at, response)
+                if self._overdue and (answer := (yield from self._late_answer(0))):
+                    return answer
+                if seconds == left:
+                    self._keep_open(sent if request.overlaps else None)
+                    raise Failed("no answer", "timeout")
+        finally:
+            if sent is not self._overdue:
+                sent.exchange.close()
+
+    def _keep_open(self, sent: _Sent | None) -> None:
+        if self._overdue:
+            self._overdue.exchange.close()
+        self._overdue = sent
+
+    def _late_answer(self, seconds: float) -> Steps[Answer | None]:
+        """Waits for the attempt that has timed out. Its failure has been counted."""
+        sent = self._overdue
+        assert sent, "only an open attempt can be answered"
+        try:
+            if response := (yield Receive(sent.exchange, seconds)):
+                return self._answer(sent.server, sent.url, sent.at, response)
+        except Failed as failure:
+            _forget_frames(failure)
+            self._keep_open(None)
+        return None
+
+    def _answer(self, server: Server, url: str, sent: float, response: Response) -> Answer:
+        """Raises `Failed` if the response does not tell the outcome, or else a refusal."""
+        servers, request = self._servers, self._request
         servers.index = response.index or servers.index
         if response.index and server.address.fallback:
             server.address = Address(url)
@@ -130,7 +183,11 @@ class _Attempts:
             server.answered = now()
         if request.waits_until is None and not request.poll:
             servers.round_trip = now() - sent
-        return Answer(response.status, decode(request, response), response.index, sent)
+        body = decode(request, response)
+        servers.preferred = servers.all.index(server)
+        if response.status >= 400:
+            raise refusal(body)
+        return Answer(response.status, body, response.index, sent)
 
     def _send(self, url: str, index: str, timeout: float) -> Send:
         servers, request = self._servers, self._request
@@ -187,19 +244,25 @@ class _Attempts:
                 self._patient_since = now()
 
 
+def _forget_frames(failure: BaseException) -> None:
+    """A traceback forms cycles with its frames, and these would keep a dropped lock renewed."""
+    failure.__traceback__ = failure.__context__ = None
+
+
 class _Silence:
     """Tells the silence of a healthy server from that of a frozen one."""
 
     def __init__(self, servers: Servers, server: Server, url: str, spawner: Spawner) -> None:
         self._servers, self._server, self._url, self._spawner = servers, server, url, spawner
-        self._check_at = now() + _CHECK_AFTER
+        self._after = min(_CHECK_AFTER, servers.silence_max)
+        self._check_at = now() + self._after
         self._check: Check | None = None
         self.was_healthy = False
 
     def receive(self, exchange: Exchange, stop: float) -> Steps[Response | None]:
         """Waits for the answer until `stop`. Raises `Failed` if the server fails a check."""
         while True:
-            wake = now() + _CHECK_POLL if self._check else self._check_at
+            wake = now() + min(_CHECK_POLL, self._after / 8) if self._check else self._check_at
             response: Response | None = yield Receive(exchange, min(wake, stop) - now())
             if response or now() >= stop:
                 return response
@@ -210,9 +273,9 @@ class _Silence:
         if check and not check.has_passed:
             if check.has_passed is False or now() > check.deadline:
                 raise Failed("it is not ready, or does not answer")
-        elif check or now() < server.answered + _CHECK_AFTER:
+        elif check or now() < server.answered + self._after:
             self._check, self.was_healthy = None, True
-            self._check_at = server.answered + _CHECK_AFTER
+            self._check_at = server.answered + self._after
         else:
             timeout = self._servers.first_timeout(FIRST_TIMEOUT)
             began = now()

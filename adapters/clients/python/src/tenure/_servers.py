@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 from ._names import segment
 from ._settings import Address, ApiKey, addresses, bare, read_authorities, variable
+from ._steps import log
 
 TIMEOUT_MAX = 20.0
 # How many waiting claims of a client may have two connections at a time.
@@ -54,6 +55,8 @@ class Servers:
         self.api_key = ApiKey(api_key) if api_key else None
         self.authorities = read_authorities(ca) if ca else None
         self.patience = patience
+        # How much of the patience a silent server may use up, if there is another to try.
+        self.silence_max = patience / 3 if len(self.all) > 1 else math.inf
         self.traceparent = traceparent
         # The position in `all` of the server that gets the next request.
         self.preferred = 0
@@ -68,6 +71,17 @@ class Servers:
         """The path of a lock, for a result of `lock_name`."""
         return f"{self.root}/locks/{segment(name)}"
 
+    def trace(self) -> str | None:
+        """The header `traceparent`. Its function may fail outside a request of the program."""
+        try:
+            value = self.traceparent() if self.traceparent else None
+            if value is None or (value.isascii() and value.isprintable()):
+                return value
+            log.info("traceparent returned %r, which cannot be a header", value)
+        except Exception as error:
+            log.info("traceparent failed: %r", error)
+        return None
+
     def first_timeout(self, usual: float) -> float:
         """The timeout of a first attempt, which is longer on a slow network."""
-        return min(max(usual, 2 * self.round_trip), TIMEOUT_MAX)
+        return min(max(min(usual, self.silence_max), 2 * self.round_trip), TIMEOUT_MAX)

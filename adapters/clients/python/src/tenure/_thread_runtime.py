@@ -12,7 +12,7 @@ import sys
 import threading
 from collections.abc import Callable
 
-from ._connections import Pool
+from ._connections import Pool, patched_gevent
 from ._endings import CLEANUP_WAIT
 from ._lease import Lease
 from ._steps import CLOSE_WAIT, Join, Receive, Result, Send, Sleep, Step, Steps, log
@@ -74,6 +74,8 @@ class Cancellation:
 
 class Threads:
     """The connections and the timer of one process."""
+
+    has_threads = True
 
     def __init__(self) -> None:
         self._pid = os.getpid()
@@ -155,8 +157,10 @@ class Threads:
         return ended
 
     def caller(self) -> object:
-        """The running thread. With gevent it stands for the greenlet."""
-        return threading.main_thread() if sys.is_finalizing() else threading.current_thread()
+        """The running thread or greenlet."""
+        if sys.is_finalizing():
+            return threading.main_thread()
+        return gevent.getcurrent() if (gevent := patched_gevent()) else threading.current_thread()
 
     def watch(self, lease: Lease) -> None:
         """Adds a lease to the timer, whose thread starts with the first one."""

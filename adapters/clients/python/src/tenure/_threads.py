@@ -9,7 +9,7 @@ from . import _requests
 from ._claims import BaseClaim, Block
 from ._client import BaseClient
 from ._errors import NotAcquired
-from ._frames import place, scope
+from ._frames import place
 from ._grants import ClaimSpec
 from ._held import Held, HeldItem
 from ._names import Name
@@ -110,7 +110,7 @@ class Claim(BaseClaim[Granted]):
         return self._cancellable(self._acquire(current(), blocking, timeout))
 
     def release(self) -> None:
-        """Releases the last grant that this thread got from `acquire`, or else the only one."""
+        """Releases the last grant that this thread got from `acquire`."""
         if lock := self._to_release(current().caller()):
             lock.release()
 
@@ -136,9 +136,7 @@ class Claim(BaseClaim[Granted]):
 
     def __enter__(self) -> Granted:
         runtime, where = current(), place()
-        lock = self._cancellable(
-            self._obtain(runtime, self._spec.wait, is_block=True, scope=scope())
-        )
+        lock = self._cancellable(self._obtain(runtime, self._spec.wait, where))
         self._blocks[Block(lock, where, runtime.caller())] = None
         return lock
 
