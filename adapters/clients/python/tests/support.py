@@ -1,5 +1,6 @@
 """What the tests share. They need a server at TENURE_URLS."""
 
+import contextlib
 import json
 import os
 import subprocess
@@ -9,11 +10,12 @@ import time
 import unittest
 import urllib.request
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 from unittest import mock
 
 import tenure
+from tenure._thread_runtime import current
 
 URL = os.environ["TENURE_URLS"]
 
@@ -37,12 +39,15 @@ def until(look: Callable[[], object]) -> None:
         time.sleep(0.05)
 
 
-def suspended(seconds: float) -> "mock._patch[Any]":
+@contextlib.contextmanager
+def suspended(seconds: float) -> Iterator[None]:
     """Shows the clocks of a machine that was suspended."""
     clock = time.clock_gettime
-    return mock.patch(
+    with mock.patch(
         "time.clock_gettime", lambda kind: clock(kind) + seconds * (kind == time.CLOCK_BOOTTIME)
-    )
+    ):
+        yield
+    current()._tick_now.set()  # the timer may have planned its next tick by the other clock
 
 
 class WithClient(unittest.TestCase):

@@ -7,9 +7,11 @@ import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
+from unittest import mock
 
 import tenure
 from support import WithClient, ask, suspended, until
+from tenure._steps import log
 
 
 class OneObject(WithClient):
@@ -33,10 +35,56 @@ class OneObject(WithClient):
         claim.release()
         with ThreadPoolExecutor(1) as other:
             lock = other.submit(claim.acquire).result()
-            self.assertRaisesRegex(RuntimeError, "other threads", claim.release)
+            claim.release()
             self.assertTrue(lock.held)
             other.submit(claim.release).result()
         self.assertFalse(lock.held)
+
+    def test_a_release_after_a_failed_try_does_not_end_the_grant_of_another_thread(self) -> None:
+        claim = self.client.lock(self.name)
+        with ThreadPoolExecutor(1) as other:
+            lock = other.submit(claim.acquire).result()
+        self.assertIs(claim.acquire(blocking=False), False)
+        self.assertRaisesRegex(RuntimeError, "same thread", claim.release)
+        self.assertTrue(lock.held)
+        lock.release()
+
+    def test_a_claim_does_not_report_the_release_of_a_detached_lock(self) -> None:
+        claim = self.client.lock(self.name)
+        claim.acquire().detach()
+        self.assertRaisesRegex(tenure.TenureError, "detach", claim.release)
+
+    def test_a_claim_forgets_a_lost_grant_unless_a_release_would_hit_another(self) -> None:
+        claim = self.client.lock(self.name, shared=True, renew=False)
+        first, second, third = (claim.acquire() for _ in range(3))
+        for lost in (first, third):
+            lost._lease.record_loss("test")
+        fourth = claim.acquire()
+        self.assertEqual(list(claim._acquired), [second, third, fourth])
+        with self.assertLogs("tenure"):
+            for lock in (first, second, third, fourth):
+                lock.release()
+
+    def test_a_pool_that_enters_and_leaves_blocks_ends_no_other_item(self) -> None:
+        claim = self.client.take(self.name)
+        for data in "ab":
+            self.client.push(self.name, data, channel={"job": data})
+        with ThreadPoolExecutor(1) as pool:
+            items = [pool.submit(claim.__enter__).result() for _ in range(2)]
+            leaving = pool.submit(claim.__exit__, None, None, None)
+        self.assertRaisesRegex(RuntimeError, "which block", leaving.result)
+        for item in items:
+            item.done()
+
+    def test_a_pool_that_enters_and_leaves_blocks_ends_a_lost_lock_first(self) -> None:
+        claim = self.client.lock(self.name, shared=True)
+        with ThreadPoolExecutor(1) as pool:
+            lost, held = (pool.submit(claim.__enter__).result() for _ in range(2))
+            lost._lease.record_loss("test")
+            with self.assertLogs("tenure"), self.assertRaises(tenure.LockLost):
+                pool.submit(claim.__exit__, None, None, None).result()
+            self.assertTrue(held.held)
+            pool.submit(claim.__exit__, None, None, None).result()
 
     def test_a_decorated_function_runs_under_the_lock(self) -> None:
         @self.client.lock(self.name)
@@ -76,11 +124,12 @@ class OneObject(WithClient):
         self.client.push(self.name, "a")
         with self.client.take(self.name) as item:
             item.release()
+            item.fail()
             self.assertRaisesRegex(tenure.TenureError, "cannot follow release", item.done)
         with self.client.take(self.name) as item:
             item.done()
             item.release()
-            self.assertRaisesRegex(tenure.TenureError, "cannot follow done", item.fail)
+            item.fail()
 
 
 class Nesting(WithClient):
@@ -97,6 +146,52 @@ class Nesting(WithClient):
                     with self.assertRaises(tenure.Deadlock) as refused:
                         tenure.Client().lock(self.name, wait=wait, shared=True).acquire()
                     self.assertEqual(refused.exception.code, code)
+
+    def test_a_claim_waits_for_a_block_that_was_handed_over(self) -> None:
+        def close_later(stack: contextlib.ExitStack) -> None:
+            with stack:
+                until(lambda: self.view()["waiting"])
+
+        with ThreadPoolExecutor(1) as other, self.assertLogs("tenure") as logs:
+            stack = contextlib.ExitStack()
+            stack.enter_context(self.client.lock(self.name))
+            other.submit(close_later, stack)
+            self.client.lock(self.name).acquire().release()
+        self.assertIn("which it has taken itself", "".join(logs.output))
+
+    def test_a_block_that_may_end_meanwhile_is_no_certain_deadlock(self) -> None:
+        def rows() -> Iterator[None]:
+            with self.client.lock(self.name):
+                yield
+
+        inner = self.client.lock(self.name)
+        with self.assertLogs("tenure"):
+            for _ in rows():
+                self.assertIs(inner.acquire(timeout="1ms"), False)
+            with self.client.lock(self.name, renew=False):
+                self.assertIs(inner.acquire(timeout="1ms"), False)
+
+    def test_an_exit_stack_re_enters_a_lock_in_a_loop(self) -> None:
+        claim = self.client.lock(self.name, reentrant=True, wait=0)
+        with contextlib.ExitStack() as stack:
+            self.assertEqual(len({stack.enter_context(claim).fence for _ in range(2)}), 1)
+
+    def test_a_lock_is_re_entered_by_its_own_name(self) -> None:
+        with (
+            self.client.lock({"user": self.name}) as outer,
+            self.client.lock(outer.name, reentrant=True, wait=0) as inner,
+        ):
+            self.assertEqual(inner.fence, outer.fence)
+
+    def test_an_adopted_lock_is_re_entered_only_in_its_mode(self) -> None:
+        writer = self.client.lock(self.name, reentrant=True)
+        modes: list[dict[str, Any]] = [{"shared": True}, {"capacity": 2}, {}]
+        for mode in modes:
+            token = self.client.lock(self.name, **mode).acquire().detach()
+            with self.client.adopt(self.name, token), contextlib.ExitStack() as stack:
+                with contextlib.suppress(tenure.TenureError):
+                    stack.callback(writer.acquire().release)
+                self.assertEqual(len(writer._acquired), not mode)
 
     def test_a_released_block_does_not_count(self) -> None:
         with self.client.lock(self.name) as first:
@@ -188,6 +283,30 @@ class Options(WithClient):
         self.assertEqual([lock["lock"] for lock in found["locks"]], [grant["lock"]])
         self.assertRaises(tenure.NotAcquired, self.client.request, "POST", path, {"wait": "1ms"})
         self.assertFalse(self.client.request("DELETE", path, token=grant["token"])["already"])
+
+    def test_a_raw_request_claims_in_a_session(self) -> None:
+        session = self.client.request("POST", "/v1/sessions")
+        secret, path = {"Lock-Session": session["secret"]}, f"/v1/sessions/{session['session']}"
+        grant = self.client.request("POST", f"/v1/locks/{self.name}", {"seq": 1}, headers=secret)
+        self.assertEqual(grant["session"], session["session"])
+        self.client.request("POST", f"{path}:keepalive", headers=secret)
+        self.client.request("DELETE", path, headers=secret)
+        self.assertEqual(self.view()["state"], "free")
+
+    def test_the_data_of_an_item_can_name_a_lock(self) -> None:
+        data: Any = self.name.encode()
+        with self.client.lock(data) as lock:
+            self.assertEqual(lock.name, self.name)
+
+    def test_a_blocked_log_handler_delays_no_loss(self) -> None:
+        resumed, lost = threading.Event(), threading.Semaphore(0)
+        self.addCleanup(resumed.set)
+        self.enterContext(mock.patch.object(log, "handle", lambda record: resumed.wait()))
+        locks = [self.client.lock(self.name, shared=True, renew=False).acquire() for _ in range(2)]
+        for lock in locks:
+            lock.on_lost(lost.release)
+        with suspended(30):
+            self.assertTrue(all(lost.acquire(timeout=10) for _ in locks))
 
     def test_a_lock_without_a_reference_is_no_longer_renewed(self) -> None:
         lost = threading.Event()

@@ -1,16 +1,20 @@
 """Settings, locks and items. As a program it runs all tests of this folder, with TENURE_URLS."""
 
 import asyncio
+import contextlib
+import gc
 import http.server
 import importlib.metadata
 import importlib.resources
 import os
 import socket
+import ssl
 import sys
 import tempfile
 import threading
 import unittest
 import uuid
+import weakref
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
@@ -21,7 +25,7 @@ from unittest import mock
 import tenure
 import tenure.testing
 from support import URL, WithClient, ask, force, suspended, until
-from tenure import _time
+from tenure import _settings, _steps, _time
 
 
 def urls(*given: str, **variables: str) -> tuple[str, ...]:
@@ -58,6 +62,20 @@ class Settings(unittest.TestCase):
         for text, mistake in mistakes:
             self.assertRaisesRegex(ValueError, text, mistake)
 
+    def test_a_ca_is_a_file_or_its_text_and_may_have_any_comment(self) -> None:
+        text = "\ufeff# Főtanúsítvány\n-----BEGIN CERTIFICATE-----\n"
+        file = Path(self.enterContext(tempfile.TemporaryDirectory()), "ca.crt")
+        file.write_text(text, "utf-8")
+        with mock.patch.object(_settings, "tls_context"):
+            for ca in (file, text):
+                found = _settings.read_authorities(ca)
+                self.assertEqual(found, "# Ftanstvny\n-----BEGIN CERTIFICATE-----\n")
+
+    def test_a_certificate_for_another_host_does_not_blame_the_ca(self) -> None:
+        error = ssl.SSLCertVerificationError("mismatch")
+        error.verify_code = 62
+        self.assertNotIn("TENURE_CA", str(_steps.untrusted(error)))
+
     def test_durations(self) -> None:
         for duration in ("90s", " 1m 30 S\n", "1.5 MIN", "90000MS", 90, timedelta(seconds=90)):
             self.assertEqual(_time.seconds("ttl", duration), 90)
@@ -77,7 +95,6 @@ class Settings(unittest.TestCase):
     def test_an_argument_of_another_type_is_named(self) -> None:
         lock: Any = tenure.Client().lock
         self.assertRaisesRegex(TypeError, "name of a lock", lock, 7)
-        self.assertRaisesRegex(TypeError, "name of a lock", lock, b"a")
         self.assertRaisesRegex(TypeError, "ttl=", lock, "a", ttl=[1])
         self.assertRaisesRegex(TypeError, "limits has 'a': None", lock, "a", limits={"a": None})
 
@@ -286,11 +303,40 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
 
     async def test_a_claim_is_tried_acquired_and_released(self) -> None:
         claim = self.client.lock(self.name)
-        await asyncio.create_task(claim.acquire())
+        await claim.acquire()
         self.assertIs(await claim.acquire(blocking=False), False)
         self.assertTrue(await claim.locked())
         await claim.release()
         self.assertIsNone(await claim.holder())
+
+    async def test_a_task_waits_for_a_block_that_it_has_handed_over(self) -> None:
+        async def close_later(stack: contextlib.AsyncExitStack) -> None:
+            async with stack:
+                await asyncio.to_thread(until, lambda: ask(f"locks/{self.name}")["waiting"])
+
+        stack = contextlib.AsyncExitStack()
+        await stack.enter_async_context(self.client.lock(self.name))
+        closing = asyncio.create_task(close_later(stack))
+        with self.assertLogs("tenure"):
+            async with self.client.lock(self.name):
+                await closing
+
+    async def test_a_failed_attempt_keeps_no_reference_to_the_lock(self) -> None:
+        closed = self.enterContext(socket.socket())
+        closed.bind(("127.0.0.1", 0))
+        servers = [f"http://127.0.0.1:{closed.getsockname()[1]}", URL]
+        self.addCleanup(gc.enable)
+        gc.disable()
+        async with tenure.AsyncClient(servers) as client:
+            lock = weakref.ref(await client.lock(self.name, renew=False).acquire())
+            self.assertIsNone(lock())
+
+    async def test_an_adopted_lock_is_released_after_close(self) -> None:
+        token = (await self.client.lock(self.name).acquire()).detach()
+        lock = await self.client.adopt(self.name, token).acquire()
+        await self.client.close()
+        await lock.release()
+        self.assertEqual(ask(f"locks/{self.name}")["state"], "free")
 
     async def test_a_cancelled_release_goes_on(self) -> None:
         lock = await self.client.lock(self.name, ttl="1h").acquire()

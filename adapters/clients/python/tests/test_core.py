@@ -16,7 +16,7 @@ from unittest import mock
 import tenure
 from tenure import _requests
 from tenure._endings import Ending
-from tenure._grants import obtain
+from tenure._grants import adopt, obtain
 from tenure._lease import Lease
 from tenure._steps import Failed, Receive, Response, Result, Send, Sleep, Step, Steps
 from tenure._timer import Timer
@@ -46,7 +46,7 @@ class Core(unittest.TestCase):
     has_threads = False
 
     def setUp(self) -> None:
-        self.time = 0.0
+        self.time = self.delay = 0.0
         self.attempts: list[Attempt] = []
         self.jobs: list[Steps[None]] = []
         self.serve: Callable[[Send], Outcome] = lambda send: answer()
@@ -91,7 +91,8 @@ class Core(unittest.TestCase):
         if isinstance(step, Send):
             self.attempts.append(Attempt(self.time, step, self.serve(step)))
             return self.attempts[-1]
-        if isinstance(step, Receive) and step.exchange.outcome:
+        is_due = isinstance(step, Receive) and self.time >= step.exchange.at + self.delay
+        if isinstance(step, Receive) and is_due and step.exchange.outcome:
             return step.exchange.outcome
         self.time += max(step.seconds, 1e-9 * isinstance(step, Receive | Sleep))
         return None
@@ -133,6 +134,60 @@ class Core(unittest.TestCase):
         self.assertEqual(self.route(), [(0, "a"), (2, "b"), (6, "a"), (14, "b")])
         self.assertAlmostEqual(self.time, 30, 3)
         self.assertFalse(any(attempt.is_open for attempt in self.attempts))
+
+    def test_a_silent_server_does_not_use_up_a_short_patience(self) -> None:
+        self.serve = lambda send: None if send.url == "http://a" else answer()
+        for patience in (0.3, 2, 3):
+            for request in (self.push, self.lease):
+                self.client = tenure.Client(["http://a", "http://b"], patience=patience)
+                request()
+
+    def test_a_failing_traceparent_fails_no_request(self) -> None:
+        for trace in (mock.Mock(side_effect=LookupError), lambda: "a\nb"):
+            self.client = tenure.Client("http://a", traceparent=trace)
+            self.push()
+        self.assertEqual(self.headers("traceparent"), [None, None])
+
+    def test_an_error_leads_to_tls_or_to_the_api_key(self) -> None:
+        self.script(Response(400, None, b"this port uses TLS: use https://\n"))
+        self.assertRaisesRegex(tenure.Unavailable, "use https", self.push)
+        self.script(answer(401, code="unauthenticated"))
+        self.assertRaisesRegex(tenure.TenureError, "TENURE_API_KEY", self.push)
+
+    def test_adoption_refuses_a_lock_that_its_server_renews(self) -> None:
+        spec = self.client.adopt("a", "t")._spec
+        for renewal, is_refused in ((3, False), (4, True)):
+            renewed = (answer(ttl_ms=10_000, renewal=number) for number in (2, renewal))
+            self.script(answer(held=True, mode="exclusive"), *renewed)
+            refusal = self.assertRaisesRegex(tenure.TenureError, "ttl=connection")
+            with refusal if is_refused else contextlib.nullcontext():
+                self.perform(adopt(spec, self, "t"))
+            self.assertGreater(self.attempts[2].at - self.attempts[1].at, 10 / 3)
+
+    def test_done_after_a_loss_reports_what_the_servers_did(self) -> None:
+        ending, self.time = Ending(self.lease()), 597
+        self.script(None)
+        with self.assertLogs("tenure"):
+            self.assertRaises(tenure.Unavailable, self.perform, ending.call("done"))
+        self.script(answer(409, code="not-held"))
+        self.assertRaises(tenure.LockLost, self.perform, ending.call("done"))
+        self.assertEqual(self.jobs, [])
+
+    def test_a_renewal_takes_the_late_answer_of_its_earlier_attempt(self) -> None:
+        self.script(answer(ttl_ms=3000))
+        lease = self.lease()
+        lease.start(self)
+        self.time, self.delay = 1, 0.95
+        self.perform(lease.renew())
+        self.assertAlmostEqual(self.time + lease.left(), 1 + 3 * 0.999 - 0.75)
+        self.assertFalse(any(attempt.is_open for attempt in self.attempts))
+
+    def test_a_renewal_has_at_most_two_open_attempts(self) -> None:
+        lease, counts = self.lease(), []
+        self.serve = lambda send: counts.append(sum(each.is_open for each in self.attempts))
+        with self.assertLogs("tenure"):
+            self.perform(lease.renew())
+        self.assertEqual(set(counts[1:]), {1})
 
     def test_no_attempt_outlives_its_key(self) -> None:
         self.client = tenure.Client("http://a", patience="forever")
@@ -220,6 +275,7 @@ class Core(unittest.TestCase):
             self.timer.tick(self)
             self.perform(self.jobs.pop())
             self.timer.tick(self)
+            self.perform(self.jobs.pop())
         self.assertAlmostEqual(self.time, 600 * 0.999 - 4, 1)
         self.assertRegex("".join(logs.output), "could not renew.*lost the lock")
 

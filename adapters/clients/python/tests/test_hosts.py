@@ -57,16 +57,39 @@ class Hosts(WithClient):
             self.assertTrue(program.communicate()[1].endswith("KeyboardInterrupt\n"))
             until(lambda: not self.view()["waiting"])
 
-    def test_the_timeout_error_of_a_signal_handler_is_not_retried(self) -> None:
+    def test_the_os_error_of_a_signal_handler_is_not_retried(self) -> None:
         with self.client.lock(self.name):
-            program = self.program("""
-                def expire(*_): raise TimeoutError("time limit")
-                signal.signal(signal.SIGALRM, expire)
+            for error in ("TimeoutError('timed out')", "OSError(62, 'timed out')"):
+                program = self.program(f"""
+                    def expire(*_): raise {error}
+                    signal.signal(signal.SIGALRM, expire)
+                    tenure.Client().lock(name).acquire()
+                """)
+                until(lambda: self.view()["waiting"])
+                program.send_signal(signal.SIGALRM)
+                self.assertTrue(program.communicate(timeout=25)[1].endswith("timed out\n"))
+
+    def test_a_time_limit_of_gevent_is_not_retried(self) -> None:
+        text = """
+            import contextlib
+            with contextlib.suppress(TimeoutError), gevent.Timeout(0.1, TimeoutError("too slow")):
                 tenure.Client().lock(name).acquire()
-            """)
-            until(lambda: self.view()["waiting"])
-            program.send_signal(signal.SIGALRM)
-            self.assertTrue(program.communicate(timeout=25)[1].endswith("time limit\n"))
+        """
+        with self.client.lock(self.name):
+            self.ends_silently(text, first=GEVENT)
+
+    def test_gevent_may_leave_the_threads_as_they_are(self) -> None:
+        text = """
+            import threading
+            claim = tenure.Client().lock(name, shared=True)
+            mine, other = claim.acquire(), gevent.spawn(claim.acquire).get()
+            claim.release()
+            assert other.held and not mine.held
+            thread = threading.Thread(target=other.release)
+            thread.start()
+            thread.join()
+        """
+        self.ends_silently(text, first=GEVENT.replace("patch_all()", "patch_all(thread=False)"))
 
     def test_a_signal_handler_may_release_at_any_line(self) -> None:
         self.ends_silently("""
@@ -88,16 +111,16 @@ class Hosts(WithClient):
 
     def test_a_finalizer_in_the_thread_of_the_timer_does_not_block_it(self) -> None:
         self.ends_silently("""
-            import logging, threading
+            import threading
             client, used = tenure.Client(), threading.Event()
             lock, threads = client.lock(name).acquire(), []
             client._servers.traceparent = lambda: threads.append(threading.current_thread().name)
-            def finalize(record):
-                if threading.current_thread().name == "tenure-timer":
-                    lock.release()
-                    used.set()
-            logging.getLogger("tenure").addFilter(finalize)
-            tenure.Client().lock(name + "2", ttl="2s").acquire()
+            other = tenure.Client().lock(name + "2").acquire()
+            def finalize():
+                lock.release()
+                used.set()
+            other._lease.on_alarm, other._lease.alarm = finalize, 0
+            other._lease.runtime.watch(other._lease)
             used.wait()
             assert "tenure-timer" not in threads
         """)

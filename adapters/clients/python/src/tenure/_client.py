@@ -33,7 +33,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         """Connects at the first request.
 
         `urls` are the servers' HTTP addresses, `api_key` is a key or `@FILE`, and `ca` the file
-        with the cluster's certificate. They and `zone` default to the `TENURE_` variables.
+        with the cluster's certificate, or its text. They and `zone` default to `TENURE_` variables.
         `holder` names this client for people. A request fails after `patience` without an answer.
         `traceparent` is called for each request, and returns the value of that header.
         """

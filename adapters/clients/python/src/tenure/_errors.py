@@ -49,5 +49,7 @@ def refusal(problem: ProblemBody) -> TenureError:
         return error
     if code == "not-held":
         return LockLost("lost", detail)
+    if code == "unauthenticated":
+        detail = f"{detail}; this client takes its API key only from `api_key` or TENURE_API_KEY"
     field = problem.get("field")
     return TenureError(code, f"{field}: {detail}" if field else detail)

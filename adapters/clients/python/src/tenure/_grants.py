@@ -6,17 +6,20 @@ from dataclasses import dataclass, field, replace
 from ._endings import CLEANUP_WAIT, Ending
 from ._errors import LockLost, TenureError, Unavailable
 from ._lease import Lease, Runtime
-from ._messages import WAIT_MAX, Request, change, new_key
+from ._messages import WAIT_MAX, Answer, Request, change, new_key
 from ._names import lock_name
 from ._retries import ask
 from ._schema import GrantBody, TicketBody
 from ._servers import Servers
 from ._settings import default_holder
-from ._steps import Join, Steps, log
+from ._steps import Join, Sleep, Steps, log
 from ._time import now
 
 # How often a claim begins again after its wait, if its grants end before they arrive.
 _MISSES_MAX = 2
+# A lock with ttl=connection looks like a lease with this ttl, which its server renews every 3.3 s.
+_CONNECTION_TTL_MS = 10_000
+_CONNECTION_PROBE = 4.0
 
 
 @dataclass(slots=True)
@@ -123,6 +126,8 @@ def adopt(spec: ClaimSpec, runtime: Runtime, token: str) -> Steps[tuple[ClaimSpe
     except TenureError as error:
         if error.code != "not-leased":
             raise
+    if answer.body.get("ttl_ms") == _CONNECTION_TTL_MS:
+        answer = yield from _refuse_if_connected(spec, runtime, answer)
     body = answer.body
     grant = GrantBody(
         lock=body["lock"], token=token, fence=body["fence"], ttl_ms=body.get("ttl_ms"), holder=""
@@ -133,3 +138,16 @@ def adopt(spec: ClaimSpec, runtime: Runtime, token: str) -> Steps[tuple[ClaimSpe
         lease.extend(answer)
     yield from lease.confirm()
     return spec, lease
+
+
+def _refuse_if_connected(spec: ClaimSpec, runtime: Runtime, first: Answer) -> Steps[Answer]:
+    """Renews again after a pause. Only its server's renewals reveal a lock with ttl=connection."""
+    yield Sleep(_CONNECTION_PROBE)
+    second = yield from ask(spec.servers, Request("PATCH", spec.path, token=spec.token), runtime)
+    if (second.body.get("renewal") or 0) > (first.body.get("renewal") or 0) + 1:
+        raise TenureError(
+            "renewed-elsewhere",
+            f"another process renews the lock {spec.names[0]}, and may end it without notice: "
+            "take it without ttl=connection, and detach it before the adoption",
+        )
+    return second

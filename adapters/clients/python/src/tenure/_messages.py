@@ -3,6 +3,7 @@
 import json
 import math
 import os
+import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
@@ -17,6 +18,7 @@ WAIT_MAX = 24 * 3600.0
 KEY_LIFETIME = 49.0
 # A proxy would refuse the same credentials or the same size again.
 _PROXY_REFUSALS = (401, 403, 413)
+_SHORT_TEXT = re.compile(rb"[A-Za-z][ -~]{0,99}")
 _WARNINGS_REMEMBERED = 1000
 _logged: set[str] = set()
 
@@ -91,6 +93,8 @@ def decode(request: Request, response: Response) -> Any:
         body = None
     if not isinstance(body, dict) or (status >= 300 and not {"code", "detail"} <= body.keys()):
         why = f"HTTP {status}, not from a Tenure server"
+        if _SHORT_TEXT.fullmatch(text := response.content.strip()):  # a TLS port says so
+            why = f"HTTP {status}, {text.decode()!r}"
         raise Failed(why, "rejected" if status in _PROXY_REFUSALS else "other")
     if status == 202 and not request.fields.get("async"):
         raise Failed("no majority has decided")

@@ -83,9 +83,12 @@ def _is_loopback(host: str) -> bool:
 
 
 def read_authorities(ca: str | os.PathLike[str]) -> str:
-    """The certificates in this file."""
+    """The certificates in this file, or in this text."""
     try:
-        text = Path(ca).expanduser().read_text("utf-8-sig")
+        given = os.fspath(ca)
+        data = given.encode() if "-----BEGIN" in given else Path(ca).expanduser().read_bytes()
+        # `ssl` takes only ASCII, but a byte order mark or a comment may be anything.
+        text = data.decode("ascii", errors="ignore")
         if not text.strip():
             raise ValueError("it is empty")
         tls_context(text)

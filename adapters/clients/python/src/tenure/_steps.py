@@ -15,6 +15,8 @@ log = logging.getLogger("tenure")
 IDLE_MAX = 50.0
 # How long a client that closes, or a program that exits, waits for releases in the background.
 CLOSE_WAIT = 5.0
+# OpenSSL's codes for a certificate that has another name, or another IP address.
+_OTHER_HOST = (62, 64)
 
 
 class Exchange(Protocol):
@@ -87,7 +89,10 @@ class Failed(Exception):
 
 def untrusted(error: Exception) -> Failed:
     """The failure for a certificate that could not be verified."""
-    return Failed(f"{error}; `ca` or TENURE_CA names the cluster's ca.crt", "rejected")
+    advice = "`ca` or TENURE_CA names the cluster's ca.crt"
+    if getattr(error, "verify_code", None) in _OTHER_HOST:
+        advice = "use an address that the server's certificate names"
+    return Failed(f"{error}; {advice}", "rejected")
 
 
 def not_http() -> Failed:
