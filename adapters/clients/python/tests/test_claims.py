@@ -96,7 +96,7 @@ class OneObject(WithClient):
 
     def test_a_cancellation_ends_an_open_wait(self) -> None:
         claim = self.client.lock(self.name)
-        with ThreadPoolExecutor() as threads, self.client.lock(self.name):
+        with ThreadPoolExecutor() as threads, self.client.lock(self.name, ttl="1h"):
             waiting = threads.submit(claim.acquire)
             until(lambda: self.view()["waiting"])
             with suspended(60):  # it is a cancellation, although the patience has passed
