@@ -18,6 +18,7 @@ import tenure
 from tenure._thread_runtime import current
 
 URL = os.environ["TENURE_URLS"]
+PEM = "-----BEGIN CERTIFICATE-----\nMII\n-----END CERTIFICATE-----\n"
 
 
 def ask(path: str, method: str | None = None, **fields: object) -> Any:

@@ -24,7 +24,7 @@ from unittest import mock
 
 import tenure
 import tenure.testing
-from support import URL, WithClient, ask, force, suspended, until
+from support import PEM, URL, WithClient, ask, force, suspended, until
 from tenure import _settings, _steps, _time
 
 
@@ -63,13 +63,24 @@ class Settings(unittest.TestCase):
             self.assertRaisesRegex(ValueError, text, mistake)
 
     def test_a_ca_is_a_file_or_its_text_and_may_have_any_comment(self) -> None:
-        text = "\ufeff# Főtanúsítvány\n-----BEGIN CERTIFICATE-----\n"
+        text = "\ufeff# Főtanúsítvány\n" + PEM
         file = Path(self.enterContext(tempfile.TemporaryDirectory()), "ca.crt")
         file.write_text(text, "utf-8")
         with mock.patch.object(_settings, "tls_context"):
             for ca in (file, text):
                 found = _settings.read_authorities(ca)
-                self.assertEqual(found, "# Ftanstvny\n-----BEGIN CERTIFICATE-----\n")
+                self.assertEqual(found, "# Ftanstvny\n" + PEM)
+
+    def test_a_file_in_utf_16_or_a_truncated_one_is_refused(self) -> None:
+        home = self.enterContext(tempfile.TemporaryDirectory())
+        self.enterContext(mock.patch.dict(os.environ, HOME=home))
+        for encoding in ("utf-16-le", "utf-16-be"):
+            Path(home, "file").write_text("\ufefftnr_a_1", encoding)
+            for option in ({"api_key": "@~/file"}, {"ca": "~/file"}):
+                self.assertRaisesRegex(ValueError, "save it as UTF-8", tenure.Client, "a", **option)
+        for text in (PEM[:30], PEM[:-4], PEM + PEM[:30]):
+            Path(home, "file").write_text(text)
+            self.assertRaisesRegex(ValueError, "truncated", tenure.Client, "a", ca="~/file")
 
     def test_a_certificate_for_another_host_does_not_blame_the_ca(self) -> None:
         error = ssl.SSLCertVerificationError("mismatch")

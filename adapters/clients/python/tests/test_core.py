@@ -5,20 +5,23 @@ import json
 import logging
 import math
 import socket
+import tempfile
 import threading
 import unittest
 import uuid
 from collections.abc import Callable
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 from unittest import mock
 
 import tenure
+from support import PEM
 from tenure import _requests
 from tenure._endings import Ending
 from tenure._grants import adopt, obtain
 from tenure._lease import Lease
-from tenure._steps import Failed, Receive, Response, Result, Send, Sleep, Step, Steps
+from tenure._steps import Failed, Receive, Response, Result, Send, Sleep, Step, Steps, untrusted
 from tenure._timer import Timer
 
 Outcome = Response | BaseException | None
@@ -153,6 +156,46 @@ class Core(unittest.TestCase):
         self.assertRaisesRegex(tenure.Unavailable, "use https", self.push)
         self.script(answer(401, code="unauthenticated"))
         self.assertRaisesRegex(tenure.TenureError, "TENURE_API_KEY", self.push)
+
+    def test_an_api_key_is_unknown_only_if_all_servers_say_so(self) -> None:
+        unknown = answer(401, code="unauthenticated")
+        self.script(unknown, answer())
+        self.assertRaises(tenure.TenureError, self.push)  # without a key
+        self.client = tenure.Client(["http://a", "http://b"], api_key="tnr_a_1")
+        lease = self.lease()
+        for request in (self.push, lambda: self.perform(lease.renew())):
+            self.script(unknown, answer())
+            request()
+            self.assertEqual(len({url for _, url in self.route()}), 2)
+        self.assertFalse(lease.loss())
+        self.script(unknown)
+        self.assertRaisesRegex(tenure.TenureError, r"KEY \(unauthenticated", self.push)
+        self.perform(lease.renew())
+        self.assertTrue(lease.loss())
+        self.assertEqual((len(self.attempts), self.time), (4, 0))
+
+    def test_a_refusal_of_the_api_key_does_not_count_after_a_long_wait(self) -> None:
+        def serve(send: Send) -> Outcome:
+            if send.target == "/readyz" or (send.url == "http://a" and self.time):
+                return answer()
+            is_refused = send.url == "http://a" or self.time
+            return answer(401, code="unauthenticated") if is_refused else None
+
+        self.client, self.serve = tenure.Client("http://a,http://b", api_key="tnr_a_1"), serve
+        self.lease()
+        self.assertEqual(self.route()[:4], [(0, "a"), (0, "b"), (5, "b"), (5, "a")])
+
+    def test_the_ca_is_read_again_after_an_untrusted_certificate(self) -> None:
+        file = Path(self.enterContext(tempfile.TemporaryDirectory()), "ca.crt")
+        self.enterContext(mock.patch("tenure._settings.tls_context"))
+        file.write_text(PEM)
+        self.client, new = tenure.Client("https://a", ca=file), PEM.replace("MII", "new")
+        self.serve = lambda send: answer() if send.authorities == new else untrusted(OSError())
+        file.write_text(new[:30])
+        self.assertRaises(tenure.Unavailable, self.push)
+        file.write_text(new)
+        self.push()
+        self.assertEqual([each.send.authorities for each in self.attempts], [PEM, PEM, new])
 
     def test_adoption_refuses_a_lock_that_its_server_renews(self) -> None:
         spec = self.client.adopt("a", "t")._spec

@@ -1,6 +1,8 @@
 """The blocking client in programs that fork, patch, interrupt and exit."""
 
+import os
 import signal
+import socket
 
 from support import URL, WithClient, until
 
@@ -151,6 +153,46 @@ class Hosts(WithClient):
                 assert os.wait()[1] == 0
         """
         self.ends_silently(text, first=NO_FORK_WARNING)
+
+    def test_a_forked_child_keeps_no_connection_of_its_parent_open(self) -> None:
+        blocking = "tenure.Client(url).lock(name).acquire()"
+        in_loop = "asyncio.run(tenure.AsyncClient(url).lock(name).acquire())"
+        for scheme, claim, while_connecting in (
+            ("http", blocking, True),
+            ("https", blocking, False),
+            ("http", in_loop, True),
+        ):
+            with self.subTest(scheme=scheme, claim=claim):
+                server = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+                server.settimeout(25)
+                text = f"""
+                    import asyncio, sys
+                    url = "{scheme}://127.0.0.1:{server.getsockname()[1]}"
+                    children = []
+                    def fork():
+                        children[:] = children or [os.fork()]
+                        if not children[0]:
+                            print(os.getpid(), file=sys.stderr, flush=True)
+                            signal.pause()
+                    if {while_connecting}:
+                        sys.addaudithook(lambda event, _: event == "socket.connect" and fork())
+                    signal.signal(signal.SIGUSR1, lambda *_: fork() or signal.pause())
+                    {claim}
+                """
+                program = self.program(text, first=NO_FORK_WARNING)
+                connection = self.enterContext(server.accept()[0])
+                connection.recv(1)
+                program.send_signal(signal.SIGUSR1)
+                assert program.stderr
+                self.addCleanup(os.kill, int(program.stderr.readline()), signal.SIGKILL)
+                connection.setblocking(False)
+                with self.assertRaises(BlockingIOError):  # the parent is still connected
+                    while connection.recv(4096):
+                        pass
+                program.kill()
+                connection.settimeout(5)
+                while connection.recv(4096):
+                    pass
 
     def test_a_thread_that_outlives_the_main_thread_finds_servers_by_name(self) -> None:
         self.ends_silently(f"""

@@ -19,6 +19,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from ._settings import tls_context
+from ._sockets import close_on_fork, new_socket
 from ._steps import IDLE_MAX, Failed, Response, Send, not_http, untrusted
 from ._time import now
 
@@ -94,17 +95,38 @@ def _hub() -> object:
     return (gevent := patched_gevent()) and gevent.get_hub()
 
 
+def _connect(host: str, port: int, seconds: float) -> socket.socket:
+    """Unlike `socket.create_connection`, it covers a fork while the socket connects."""
+    addresses = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+    while True:
+        address = addresses.pop(0)
+        try:
+            with contextlib.ExitStack() as on_failure:
+                sock = on_failure.enter_context(new_socket(address))
+                sock.settimeout(seconds)
+                sock.connect(address[4])
+                on_failure.pop_all()
+                return sock
+        except OSError:
+            if not addresses:
+                raise
+
+
 class _Connection:
     """A socket to one server."""
 
     def __init__(self, send: Send) -> None:
         self.socket: socket.socket | None = None
         is_tls, host, port, _ = _parts(send.url)
-        self.socket = socket.create_connection((host, port), send.timeout)
+        self.socket = _connect(host, port, send.timeout)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if is_tls:
             context = tls_context(send.authorities)
-            self.socket = context.wrap_socket(self.socket, server_hostname=host)
+            tls = context.wrap_socket(
+                self.socket, server_hostname=host, do_handshake_on_connect=False
+            )
+            self.socket = close_on_fork(tls)
+            tls.do_handshake()
         self._timeout = self.answer_timeout = send.timeout
         self.idle_since, self.hub = 0.0, _hub()
 

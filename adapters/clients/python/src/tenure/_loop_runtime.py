@@ -6,12 +6,14 @@ import errno
 import math
 from collections.abc import AsyncGenerator
 from dataclasses import dataclass
+from typing import Any
 
 import aiohttp
 from yarl import URL
 
 from ._lease import Lease
 from ._settings import tls_context
+from ._sockets import new_socket
 from ._steps import (
     CLOSE_WAIT,
     IDLE_MAX,
@@ -46,14 +48,17 @@ class _Exchange:
 async def _open_sessions() -> AsyncGenerator[_Sessions, None]:
     """A generator, because `asyncio.run` closes those that are left when its loop ends."""
 
-    def session(connector: aiohttp.TCPConnector) -> aiohttp.ClientSession:
+    def session(**options: Any) -> aiohttp.ClientSession:
+        if hasattr(aiohttp, "SocketFactoryType"):  # aiohttp 3.12 and later
+            options["socket_factory"] = new_socket
+        # No limit, since waiting claims would use up the connections that renewals need.
+        connector = aiohttp.TCPConnector(limit=0, **options)
         timeout, jar = aiohttp.ClientTimeout(total=None), aiohttp.DummyCookieJar()
         return aiohttp.ClientSession(connector=connector, timeout=timeout, cookie_jar=jar)
 
-    # No limit, since waiting claims would use up the connections that renewals need.
     async with (
-        session(aiohttp.TCPConnector(limit=0, keepalive_timeout=IDLE_MAX)) as reusing,
-        session(aiohttp.TCPConnector(limit=0, force_close=True)) as connecting,
+        session(keepalive_timeout=IDLE_MAX) as reusing,
+        session(force_close=True) as connecting,
     ):
         yield reusing, connecting
 

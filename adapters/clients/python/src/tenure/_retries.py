@@ -74,12 +74,14 @@ class _Attempts:
         turn, tried, pause, retry_after = servers.preferred, 0, _PAUSE_MIN, 0.0
         # The index is read before the clock: one from after a long pause would let a copy pass.
         while (index := servers.index) and self._left() > 0 and now() < request.last_attempt:
-            server = servers.all[turn]
+            server, authorities = servers.all[turn], servers.authorities
             try:
                 return (yield from self._at_either_port(server, index))
             except Failed as failure:
                 _forget_frames(failure)
                 if failure.kind == "late" and servers.index != index:
+                    continue
+                if failure.kind == "rejected" and servers.reload_authorities() != authorities:
                     continue
                 self._on_failure(server, failure)
                 retry_after = max(retry_after, failure.retry_after)
@@ -87,6 +89,9 @@ class _Attempts:
             if servers.preferred == turn:
                 servers.preferred = following
             turn, tried = following, tried + 1
+            problems = [each.problem for each in self._failures.values() if each.problem]
+            if len(problems) == len(servers.all):
+                raise refusal(problems[-1])
             if self._all_failed("rejected") and not request.deadline:
                 break
             if tried % len(servers.all) == 0:
@@ -184,6 +189,8 @@ class _Attempts:
         if request.waits_until is None and not request.poll:
             servers.round_trip = now() - sent
         body = decode(request, response)
+        if response.status == 401 and servers.api_key:  # a server that lags may not know a new key
+            raise Failed(f"{body['detail']} ({body['code']})", "rejected", problem=body)
         servers.preferred = servers.all.index(server)
         if response.status >= 400:
             raise refusal(body)
@@ -242,6 +249,7 @@ class _Attempts:
             # Not from the last check: a short patience, or a suspend, would leave no retry.
             if silence.was_healthy:
                 self._patient_since = now()
+                self._failures.clear()  # the other servers have had time to recover
 
 
 def _forget_frames(failure: BaseException) -> None:

@@ -1,5 +1,6 @@
 """What a client knows of its servers."""
 
+import contextlib
 import math
 import os
 from collections import deque
@@ -53,6 +54,7 @@ class Servers:
         # Clients with the same scope mean the same lock by a name.
         self.scope = (frozenset(self.urls), zone or "default")
         self.api_key = ApiKey(api_key) if api_key else None
+        self._ca = ca
         self.authorities = read_authorities(ca) if ca else None
         self.patience = patience
         # How much of the patience a silent server may use up, if there is another to try.
@@ -66,6 +68,13 @@ class Servers:
         self.round_trip = 0.0
         # When waiting claims last began to replace their connections.
         self.reconnects = deque([-math.inf] * _RECONNECTS_MAX, maxlen=_RECONNECTS_MAX)
+
+    def reload_authorities(self) -> str | None:
+        """Reads the file of the `ca` again. While it is being replaced, the one before stays."""
+        if self._ca:
+            with contextlib.suppress(ValueError):
+                self.authorities = read_authorities(self._ca)
+        return self.authorities
 
     def lock_path(self, name: str) -> str:
         """The path of a lock, for a result of `lock_name`."""

@@ -1,5 +1,6 @@
 """Where the servers are and how the client proves itself, from arguments and the environment."""
 
+import codecs
 import contextlib
 import functools
 import ipaddress
@@ -82,15 +83,24 @@ def _is_loopback(host: str) -> bool:
         return host == "localhost"
 
 
+def _read_file(path: Path) -> bytes:
+    data = path.read_bytes()
+    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        raise ValueError(f"{path} is UTF-16: save it as UTF-8")
+    return data
+
+
 def read_authorities(ca: str | os.PathLike[str]) -> str:
     """The certificates in this file, or in this text."""
     try:
         given = os.fspath(ca)
-        data = given.encode() if "-----BEGIN" in given else Path(ca).expanduser().read_bytes()
+        data = given.encode() if "-----BEGIN" in given else _read_file(Path(ca).expanduser())
         # `ssl` takes only ASCII, but a byte order mark or a comment may be anything.
         text = data.decode("ascii", errors="ignore")
         if not text.strip():
             raise ValueError("it is empty")
+        if text.count("-----BEGIN") != len(re.findall(r"-----END [\w ]+-----", text)):
+            raise ValueError("it is truncated, so copy it again")
         tls_context(text)
         return text
     except (OSError, ValueError, TypeError) as error:
@@ -124,13 +134,13 @@ class ApiKey:
     def __init__(self, given: str) -> None:
         given = bare(given)
         self._file = Path(given[1:]).expanduser() if given.startswith("@") else None
-        self._key = self._checked(self._file.read_text("utf-8") if self._file else given)
+        self._key = self._checked(_read_file(self._file).decode() if self._file else given)
 
     def current(self) -> str:
         """The key. While its file is being replaced, the one before."""
         if self._file:
             with contextlib.suppress(OSError, ValueError):
-                self._key = self._checked(self._file.read_text("utf-8"))
+                self._key = self._checked(_read_file(self._file).decode())
         return self._key
 
     @staticmethod

@@ -9,6 +9,8 @@ from collections.abc import Generator
 from dataclasses import dataclass
 from typing import Any, Literal, Protocol, TypeVar
 
+from ._schema import ProblemBody
+
 log = logging.getLogger("tenure")
 
 # A server closes a connection that is idle for 60 s.
@@ -80,11 +82,16 @@ class Failed(Exception):
         why: str,
         kind: Literal["refused", "not-http", "rejected", "late", "timeout", "other"] = "other",
         retry_after: float = 0,
+        problem: ProblemBody | None = None,
     ) -> None:
-        """`rejected` is a failure that every retry at this server would meet again."""
+        """`rejected` is a failure that every retry at this server would meet again.
+
+        `problem` is a refusal that counts only if all servers give one.
+        """
         super().__init__(why)
         self.kind = kind
         self.retry_after = retry_after
+        self.problem = problem
 
 
 def untrusted(error: Exception) -> Failed:
