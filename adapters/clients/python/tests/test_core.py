@@ -5,20 +5,23 @@ import json
 import logging
 import math
 import socket
+import tempfile
 import threading
 import unittest
 import uuid
 from collections.abc import Callable
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 from unittest import mock
 
 import tenure
+from support import PEM
 from tenure import _requests
 from tenure._endings import Ending
-from tenure._grants import obtain
+from tenure._grants import adopt, obtain
 from tenure._lease import Lease
-from tenure._steps import Failed, Receive, Response, Result, Send, Sleep, Step, Steps
+from tenure._steps import Failed, Receive, Response, Result, Send, Sleep, Step, Steps, untrusted
 from tenure._timer import Timer
 
 Outcome = Response | BaseException | None
@@ -43,8 +46,10 @@ class Attempt:
 class Core(unittest.TestCase):
     """The test is the runtime. `serve` decides each attempt; `None` is silence."""
 
+    has_threads = False
+
     def setUp(self) -> None:
-        self.time = 0.0
+        self.time = self.delay = 0.0
         self.attempts: list[Attempt] = []
         self.jobs: list[Steps[None]] = []
         self.serve: Callable[[Send], Outcome] = lambda send: answer()
@@ -89,7 +94,8 @@ class Core(unittest.TestCase):
         if isinstance(step, Send):
             self.attempts.append(Attempt(self.time, step, self.serve(step)))
             return self.attempts[-1]
-        if isinstance(step, Receive) and step.exchange.outcome:
+        is_due = isinstance(step, Receive) and self.time >= step.exchange.at + self.delay
+        if isinstance(step, Receive) and is_due and step.exchange.outcome:
             return step.exchange.outcome
         self.time += max(step.seconds, 1e-9 * isinstance(step, Receive | Sleep))
         return None
@@ -131,6 +137,100 @@ class Core(unittest.TestCase):
         self.assertEqual(self.route(), [(0, "a"), (2, "b"), (6, "a"), (14, "b")])
         self.assertAlmostEqual(self.time, 30, 3)
         self.assertFalse(any(attempt.is_open for attempt in self.attempts))
+
+    def test_a_silent_server_does_not_use_up_a_short_patience(self) -> None:
+        self.serve = lambda send: None if send.url == "http://a" else answer()
+        for patience in (0.3, 2, 3):
+            for request in (self.push, self.lease):
+                self.client = tenure.Client(["http://a", "http://b"], patience=patience)
+                request()
+
+    def test_a_failing_traceparent_fails_no_request(self) -> None:
+        for trace in (mock.Mock(side_effect=LookupError), lambda: "a\nb"):
+            self.client = tenure.Client("http://a", traceparent=trace)
+            self.push()
+        self.assertEqual(self.headers("traceparent"), [None, None])
+
+    def test_an_error_leads_to_tls_or_to_the_api_key(self) -> None:
+        self.script(Response(400, None, b"this port uses TLS: use https://\n"))
+        self.assertRaisesRegex(tenure.Unavailable, "use https", self.push)
+        self.script(answer(401, code="unauthenticated"))
+        self.assertRaisesRegex(tenure.TenureError, "TENURE_API_KEY", self.push)
+
+    def test_an_api_key_is_unknown_only_if_all_servers_say_so(self) -> None:
+        unknown = answer(401, code="unauthenticated")
+        self.script(unknown, answer())
+        self.assertRaises(tenure.TenureError, self.push)  # without a key
+        self.client = tenure.Client(["http://a", "http://b"], api_key="tnr_a_1")
+        lease = self.lease()
+        for request in (self.push, lambda: self.perform(lease.renew())):
+            self.script(unknown, answer())
+            request()
+            self.assertEqual(len({url for _, url in self.route()}), 2)
+        self.assertFalse(lease.loss())
+        self.script(unknown)
+        self.assertRaisesRegex(tenure.TenureError, r"KEY \(unauthenticated", self.push)
+        self.perform(lease.renew())
+        self.assertTrue(lease.loss())
+        self.assertEqual((len(self.attempts), self.time), (4, 0))
+
+    def test_a_refusal_of_the_api_key_does_not_count_after_a_long_wait(self) -> None:
+        def serve(send: Send) -> Outcome:
+            if send.target == "/readyz" or (send.url == "http://a" and self.time):
+                return answer()
+            is_refused = send.url == "http://a" or self.time
+            return answer(401, code="unauthenticated") if is_refused else None
+
+        self.client, self.serve = tenure.Client("http://a,http://b", api_key="tnr_a_1"), serve
+        self.lease()
+        self.assertEqual(self.route()[:4], [(0, "a"), (0, "b"), (5, "b"), (5, "a")])
+
+    def test_the_ca_is_read_again_after_an_untrusted_certificate(self) -> None:
+        file = Path(self.enterContext(tempfile.TemporaryDirectory()), "ca.crt")
+        self.enterContext(mock.patch("tenure._settings.tls_context"))
+        file.write_text(PEM)
+        self.client, new = tenure.Client("https://a", ca=file), PEM.replace("MII", "new")
+        self.serve = lambda send: answer() if send.authorities == new else untrusted(OSError())
+        file.write_text(new[:30])
+        self.assertRaises(tenure.Unavailable, self.push)
+        file.write_text(new)
+        self.push()
+        self.assertEqual([each.send.authorities for each in self.attempts], [PEM, PEM, new])
+
+    def test_adoption_refuses_a_lock_that_its_server_renews(self) -> None:
+        spec = self.client.adopt("a", "t")._spec
+        for renewal, is_refused in ((3, False), (4, True)):
+            renewed = (answer(ttl_ms=10_000, renewal=number) for number in (2, renewal))
+            self.script(answer(held=True, mode="exclusive"), *renewed)
+            refusal = self.assertRaisesRegex(tenure.TenureError, "ttl=connection")
+            with refusal if is_refused else contextlib.nullcontext():
+                self.perform(adopt(spec, self, "t"))
+            self.assertGreater(self.attempts[2].at - self.attempts[1].at, 10 / 3)
+
+    def test_done_after_a_loss_reports_what_the_servers_did(self) -> None:
+        ending, self.time = Ending(self.lease()), 597
+        self.script(None)
+        with self.assertLogs("tenure"):
+            self.assertRaises(tenure.Unavailable, self.perform, ending.call("done"))
+        self.script(answer(409, code="not-held"))
+        self.assertRaises(tenure.LockLost, self.perform, ending.call("done"))
+        self.assertEqual(self.jobs, [])
+
+    def test_a_renewal_takes_the_late_answer_of_its_earlier_attempt(self) -> None:
+        self.script(answer(ttl_ms=3000))
+        lease = self.lease()
+        lease.start(self)
+        self.time, self.delay = 1, 0.95
+        self.perform(lease.renew())
+        self.assertAlmostEqual(self.time + lease.left(), 1 + 3 * 0.999 - 0.75)
+        self.assertFalse(any(attempt.is_open for attempt in self.attempts))
+
+    def test_a_renewal_has_at_most_two_open_attempts(self) -> None:
+        lease, counts = self.lease(), []
+        self.serve = lambda send: counts.append(sum(each.is_open for each in self.attempts))
+        with self.assertLogs("tenure"):
+            self.perform(lease.renew())
+        self.assertEqual(set(counts[1:]), {1})
 
     def test_no_attempt_outlives_its_key(self) -> None:
         self.client = tenure.Client("http://a", patience="forever")
@@ -218,6 +318,7 @@ class Core(unittest.TestCase):
             self.timer.tick(self)
             self.perform(self.jobs.pop())
             self.timer.tick(self)
+            self.perform(self.jobs.pop())
         self.assertAlmostEqual(self.time, 600 * 0.999 - 4, 1)
         self.assertRegex("".join(logs.output), "could not renew.*lost the lock")
 

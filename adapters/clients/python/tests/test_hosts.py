@@ -1,6 +1,8 @@
 """The blocking client in programs that fork, patch, interrupt and exit."""
 
+import os
 import signal
+import socket
 
 from support import URL, WithClient, until
 
@@ -57,16 +59,39 @@ class Hosts(WithClient):
             self.assertTrue(program.communicate()[1].endswith("KeyboardInterrupt\n"))
             until(lambda: not self.view()["waiting"])
 
-    def test_the_timeout_error_of_a_signal_handler_is_not_retried(self) -> None:
+    def test_the_os_error_of_a_signal_handler_is_not_retried(self) -> None:
         with self.client.lock(self.name):
-            program = self.program("""
-                def expire(*_): raise TimeoutError("time limit")
-                signal.signal(signal.SIGALRM, expire)
+            for error in ("TimeoutError('timed out')", "OSError(62, 'timed out')"):
+                program = self.program(f"""
+                    def expire(*_): raise {error}
+                    signal.signal(signal.SIGALRM, expire)
+                    tenure.Client().lock(name).acquire()
+                """)
+                until(lambda: self.view()["waiting"])
+                program.send_signal(signal.SIGALRM)
+                self.assertTrue(program.communicate(timeout=25)[1].endswith("timed out\n"))
+
+    def test_a_time_limit_of_gevent_is_not_retried(self) -> None:
+        text = """
+            import contextlib
+            with contextlib.suppress(TimeoutError), gevent.Timeout(0.1, TimeoutError("too slow")):
                 tenure.Client().lock(name).acquire()
-            """)
-            until(lambda: self.view()["waiting"])
-            program.send_signal(signal.SIGALRM)
-            self.assertTrue(program.communicate(timeout=25)[1].endswith("time limit\n"))
+        """
+        with self.client.lock(self.name):
+            self.ends_silently(text, first=GEVENT)
+
+    def test_gevent_may_leave_the_threads_as_they_are(self) -> None:
+        text = """
+            import threading
+            claim = tenure.Client().lock(name, shared=True)
+            mine, other = claim.acquire(), gevent.spawn(claim.acquire).get()
+            claim.release()
+            assert other.held and not mine.held
+            thread = threading.Thread(target=other.release)
+            thread.start()
+            thread.join()
+        """
+        self.ends_silently(text, first=GEVENT.replace("patch_all()", "patch_all(thread=False)"))
 
     def test_a_signal_handler_may_release_at_any_line(self) -> None:
         self.ends_silently("""
@@ -88,16 +113,16 @@ class Hosts(WithClient):
 
     def test_a_finalizer_in_the_thread_of_the_timer_does_not_block_it(self) -> None:
         self.ends_silently("""
-            import logging, threading
+            import threading
             client, used = tenure.Client(), threading.Event()
             lock, threads = client.lock(name).acquire(), []
             client._servers.traceparent = lambda: threads.append(threading.current_thread().name)
-            def finalize(record):
-                if threading.current_thread().name == "tenure-timer":
-                    lock.release()
-                    used.set()
-            logging.getLogger("tenure").addFilter(finalize)
-            tenure.Client().lock(name + "2", ttl="2s").acquire()
+            other = tenure.Client().lock(name + "2").acquire()
+            def finalize():
+                lock.release()
+                used.set()
+            other._lease.on_alarm, other._lease.alarm = finalize, 0
+            other._lease.runtime.watch(other._lease)
             used.wait()
             assert "tenure-timer" not in threads
         """)
@@ -128,6 +153,46 @@ class Hosts(WithClient):
                 assert os.wait()[1] == 0
         """
         self.ends_silently(text, first=NO_FORK_WARNING)
+
+    def test_a_forked_child_keeps_no_connection_of_its_parent_open(self) -> None:
+        blocking = "tenure.Client(url).lock(name).acquire()"
+        in_loop = "asyncio.run(tenure.AsyncClient(url).lock(name).acquire())"
+        for scheme, claim, while_connecting in (
+            ("http", blocking, True),
+            ("https", blocking, False),
+            ("http", in_loop, True),
+        ):
+            with self.subTest(scheme=scheme, claim=claim):
+                server = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+                server.settimeout(25)
+                text = f"""
+                    import asyncio, sys
+                    url = "{scheme}://127.0.0.1:{server.getsockname()[1]}"
+                    children = []
+                    def fork():
+                        children[:] = children or [os.fork()]
+                        if not children[0]:
+                            print(os.getpid(), file=sys.stderr, flush=True)
+                            signal.pause()
+                    if {while_connecting}:
+                        sys.addaudithook(lambda event, _: event == "socket.connect" and fork())
+                    signal.signal(signal.SIGUSR1, lambda *_: fork() or signal.pause())
+                    {claim}
+                """
+                program = self.program(text, first=NO_FORK_WARNING)
+                connection = self.enterContext(server.accept()[0])
+                connection.recv(1)
+                program.send_signal(signal.SIGUSR1)
+                assert program.stderr
+                self.addCleanup(os.kill, int(program.stderr.readline()), signal.SIGKILL)
+                connection.setblocking(False)
+                with self.assertRaises(BlockingIOError):  # the parent is still connected
+                    while connection.recv(4096):
+                        pass
+                program.kill()
+                connection.settimeout(5)
+                while connection.recv(4096):
+                    pass
 
     def test_a_thread_that_outlives_the_main_thread_finds_servers_by_name(self) -> None:
         self.ends_silently(f"""

@@ -13,17 +13,22 @@ import io
 import re
 import socket
 import ssl
+import sys
 from collections import deque
 from typing import Any
 from urllib.parse import urlsplit
 
 from ._settings import tls_context
+from ._sockets import close_on_fork, new_socket
 from ._steps import IDLE_MAX, Failed, Response, Send, not_http, untrusted
 from ._time import now
 
 _IDLE_CONNECTIONS_MAX = 64
 # Each change of a socket's timeout is a system call, so it may be off by so much.
 _TIMEOUT_SLACK = 0.01
+_NETWORK_ERRORS = (ConnectionError, socket.gaierror, ssl.SSLError)
+_SOCKET_MODULES = ("socket", "ssl", "gevent", "eventlet")
+_TIMED_OUT = re.compile(r"(.*The \w+ operation )?timed out")
 _HEADERS = re.compile(rb"\r\n(lock-index|content-length|transfer-encoding|connection): *([^\r]*)")
 
 
@@ -80,19 +85,50 @@ def _parts(url: str) -> tuple[bool, str, int, str]:
     return is_tls, parts.hostname or "", parts.port or (443 if is_tls else 80), parts.path
 
 
+def patched_gevent() -> Any:
+    """The module `gevent`, if it has patched the sockets."""
+    return sys.modules["gevent"] if socket.socket.__module__.startswith("gevent") else None
+
+
+def _hub() -> object:
+    """A socket of gevent works only in the system's thread that made it. Each has its own hub."""
+    return (gevent := patched_gevent()) and gevent.get_hub()
+
+
+def _connect(host: str, port: int, seconds: float) -> socket.socket:
+    """Unlike `socket.create_connection`, it covers a fork while the socket connects."""
+    addresses = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+    while True:
+        address = addresses.pop(0)
+        try:
+            with contextlib.ExitStack() as on_failure:
+                sock = on_failure.enter_context(new_socket(address))
+                sock.settimeout(seconds)
+                sock.connect(address[4])
+                on_failure.pop_all()
+                return sock
+        except OSError:
+            if not addresses:
+                raise
+
+
 class _Connection:
     """A socket to one server."""
 
     def __init__(self, send: Send) -> None:
         self.socket: socket.socket | None = None
         is_tls, host, port, _ = _parts(send.url)
-        self.socket = socket.create_connection((host, port), send.timeout)
+        self.socket = _connect(host, port, send.timeout)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if is_tls:
             context = tls_context(send.authorities)
-            self.socket = context.wrap_socket(self.socket, server_hostname=host)
+            tls = context.wrap_socket(
+                self.socket, server_hostname=host, do_handshake_on_connect=False
+            )
+            self.socket = close_on_fork(tls)
+            tls.do_handshake()
         self._timeout = self.answer_timeout = send.timeout
-        self.idle_since = 0.0
+        self.idle_since, self.hub = 0.0, _hub()
 
     def _within(self, seconds: float) -> "socket.socket":
         assert self.socket, "only its exchange closes a connection that is in use"
@@ -208,27 +244,24 @@ def _reusable(idle: deque[_Connection], send: Send) -> _Connection | None:
     if send.needs_new_connection or now() - connection.idle_since > IDLE_MAX:
         idle.clear()
         return None
-    return connection
+    return connection if connection.hub is _hub() else None
 
 
 def _is_timeout(error: Exception) -> bool:
     """Whether a socket's timeout has passed. Raises the error if it is the program's own."""
-    if not isinstance(error, TimeoutError) or error.errno is not None:
+    if not isinstance(error, OSError) or isinstance(error, _NETWORK_ERRORS):
         return False
-    # A signal handler that enforces a time limit often raises `TimeoutError`, too.
+    # A time limit often raises an `OSError`, too: in a signal handler, or through gevent.
     trace = error.__traceback__
     while trace and trace.tb_next:
         trace = trace.tb_next
     module = trace.tb_frame.f_globals.get("__name__", "") if trace else ""
-    if module != __name__ and module.partition(".")[0] not in (
-        "socket",
-        "ssl",
-        "gevent",
-        "eventlet",
-    ):
+    is_timeout = isinstance(error, TimeoutError) and bool(_TIMED_OUT.fullmatch(str(error)))
+    is_from_socket = module == __name__ or module.partition(".")[0] in _SOCKET_MODULES
+    if not is_from_socket or (error.errno is None and not is_timeout):
         raise error
     error.__traceback__ = None  # gevent raises one object again and again, with all its frames
-    return True
+    return is_timeout
 
 
 def _failure(error: Exception) -> Exception:

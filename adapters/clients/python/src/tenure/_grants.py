@@ -6,17 +6,20 @@ from dataclasses import dataclass, field, replace
 from ._endings import CLEANUP_WAIT, Ending
 from ._errors import LockLost, TenureError, Unavailable
 from ._lease import Lease, Runtime
-from ._messages import WAIT_MAX, Request, change, new_key
+from ._messages import WAIT_MAX, Answer, Request, change, new_key
 from ._names import lock_name
 from ._retries import ask
 from ._schema import GrantBody, TicketBody
 from ._servers import Servers
 from ._settings import default_holder
-from ._steps import Join, Steps, log
+from ._steps import Join, Sleep, Steps, log
 from ._time import now
 
 # How often a claim begins again after its wait, if its grants end before they arrive.
 _MISSES_MAX = 2
+# A lock with ttl=connection looks like a lease with this ttl, which its server renews every 3.3 s.
+_CONNECTION_TTL_MS = 10_000
+_CONNECTION_PROBE = 4.0
 
 
 @dataclass(slots=True)
@@ -42,8 +45,6 @@ class ClaimSpec:
 
 def obtain(spec: ClaimSpec, runtime: Runtime, wait: float) -> Steps[Lease]:
     """Waits for the grant. If it is interrupted, it leaves neither ticket nor grant."""
-    if spec.token is not None:
-        return (yield from _adopt(spec, runtime, spec.token))
     fields = {**spec.fields, "holder": spec.fields["holder"] or default_holder()}
     until, misses = now() + wait, 0
     while True:
@@ -111,18 +112,22 @@ def _withdraw(spec: ClaimSpec, runtime: Runtime, claim: Request) -> Steps[None]:
         log.info("the withdrawal of a claim at %s ended with: %s", spec.path, error)
 
 
-def _adopt(spec: ClaimSpec, runtime: Runtime, token: str) -> Steps[Lease]:
-    """Renews a grant to learn its deadline. A static lock has no renewal, and is verified."""
+def adopt(spec: ClaimSpec, runtime: Runtime, token: str) -> Steps[tuple[ClaimSpec, Lease]]:
+    """Verifies a grant to learn its mode, and renews it to learn its deadline, if it has one."""
     servers = spec.servers
+    answer = yield from ask(servers, Request("POST", f"{spec.path}:verify", token=token), runtime)
+    found = answer.body
+    if not found["held"]:
+        raise LockLost("lost", f"the grant of {spec.names[0]} has ended")
+    spec = replace(spec, shared=found["mode"] == "shared", permits=found.get("permits") or 0)
+    spec.capacity = found.get("capacity")
     try:
         answer = yield from ask(servers, Request("PATCH", spec.path, token=token), runtime)
     except TenureError as error:
         if error.code != "not-leased":
             raise
-        verify = Request("POST", f"{spec.path}:verify", token=token)
-        answer = yield from ask(servers, verify, runtime)
-        if not answer.body["held"]:
-            raise LockLost("lost", f"the grant of {spec.names[0]} has ended") from None
+    if answer.body.get("ttl_ms") == _CONNECTION_TTL_MS:
+        answer = yield from _refuse_if_connected(spec, runtime, answer)
     body = answer.body
     grant = GrantBody(
         lock=body["lock"], token=token, fence=body["fence"], ttl_ms=body.get("ttl_ms"), holder=""
@@ -132,4 +137,17 @@ def _adopt(spec: ClaimSpec, runtime: Runtime, token: str) -> Steps[Lease]:
     if grant["ttl_ms"]:
         lease.extend(answer)
     yield from lease.confirm()
-    return lease
+    return spec, lease
+
+
+def _refuse_if_connected(spec: ClaimSpec, runtime: Runtime, first: Answer) -> Steps[Answer]:
+    """Renews again after a pause. Only its server's renewals reveal a lock with ttl=connection."""
+    yield Sleep(_CONNECTION_PROBE)
+    second = yield from ask(spec.servers, Request("PATCH", spec.path, token=spec.token), runtime)
+    if (second.body.get("renewal") or 0) > (first.body.get("renewal") or 0) + 1:
+        raise TenureError(
+            "renewed-elsewhere",
+            f"another process renews the lock {spec.names[0]}, and may end it without notice: "
+            "take it without ttl=connection, and detach it before the adoption",
+        )
+    return second

@@ -1,5 +1,6 @@
 """What a client knows of its servers."""
 
+import contextlib
 import math
 import os
 from collections import deque
@@ -8,6 +9,7 @@ from dataclasses import dataclass, field
 
 from ._names import segment
 from ._settings import Address, ApiKey, addresses, bare, read_authorities, variable
+from ._steps import log
 
 TIMEOUT_MAX = 20.0
 # How many waiting claims of a client may have two connections at a time.
@@ -52,8 +54,11 @@ class Servers:
         # Clients with the same scope mean the same lock by a name.
         self.scope = (frozenset(self.urls), zone or "default")
         self.api_key = ApiKey(api_key) if api_key else None
+        self._ca = ca
         self.authorities = read_authorities(ca) if ca else None
         self.patience = patience
+        # How much of the patience a silent server may use up, if there is another to try.
+        self.silence_max = patience / 3 if len(self.all) > 1 else math.inf
         self.traceparent = traceparent
         # The position in `all` of the server that gets the next request.
         self.preferred = 0
@@ -64,10 +69,28 @@ class Servers:
         # When waiting claims last began to replace their connections.
         self.reconnects = deque([-math.inf] * _RECONNECTS_MAX, maxlen=_RECONNECTS_MAX)
 
+    def reload_authorities(self) -> str | None:
+        """Reads the file of the `ca` again. While it is being replaced, the one before stays."""
+        if self._ca:
+            with contextlib.suppress(ValueError):
+                self.authorities = read_authorities(self._ca)
+        return self.authorities
+
     def lock_path(self, name: str) -> str:
         """The path of a lock, for a result of `lock_name`."""
         return f"{self.root}/locks/{segment(name)}"
 
+    def trace(self) -> str | None:
+        """The header `traceparent`. Its function may fail outside a request of the program."""
+        try:
+            value = self.traceparent() if self.traceparent else None
+            if value is None or (value.isascii() and value.isprintable()):
+                return value
+            log.info("traceparent returned %r, which cannot be a header", value)
+        except Exception as error:
+            log.info("traceparent failed: %r", error)
+        return None
+
     def first_timeout(self, usual: float) -> float:
         """The timeout of a first attempt, which is longer on a slow network."""
-        return min(max(usual, 2 * self.round_trip), TIMEOUT_MAX)
+        return min(max(min(usual, self.silence_max), 2 * self.round_trip), TIMEOUT_MAX)

@@ -9,12 +9,16 @@ from collections.abc import Generator
 from dataclasses import dataclass
 from typing import Any, Literal, Protocol, TypeVar
 
+from ._schema import ProblemBody
+
 log = logging.getLogger("tenure")
 
 # A server closes a connection that is idle for 60 s.
 IDLE_MAX = 50.0
 # How long a client that closes, or a program that exits, waits for releases in the background.
 CLOSE_WAIT = 5.0
+# OpenSSL's codes for a certificate that has another name, or another IP address.
+_OTHER_HOST = (62, 64)
 
 
 class Exchange(Protocol):
@@ -78,16 +82,24 @@ class Failed(Exception):
         why: str,
         kind: Literal["refused", "not-http", "rejected", "late", "timeout", "other"] = "other",
         retry_after: float = 0,
+        problem: ProblemBody | None = None,
     ) -> None:
-        """`rejected` is a failure that every retry at this server would meet again."""
+        """`rejected` is a failure that every retry at this server would meet again.
+
+        `problem` is a refusal that counts only if all servers give one.
+        """
         super().__init__(why)
         self.kind = kind
         self.retry_after = retry_after
+        self.problem = problem
 
 
 def untrusted(error: Exception) -> Failed:
     """The failure for a certificate that could not be verified."""
-    return Failed(f"{error}; `ca` or TENURE_CA names the cluster's ca.crt", "rejected")
+    advice = "`ca` or TENURE_CA names the cluster's ca.crt"
+    if getattr(error, "verify_code", None) in _OTHER_HOST:
+        advice = "use an address that the server's certificate names"
+    return Failed(f"{error}; {advice}", "rejected")
 
 
 def not_http() -> Failed:
