@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { hostname } from "node:os";
+import { homedir, hostname } from "node:os";
 import { Log, type Logger } from "./log.js";
 import { type Duration, timeoutMillis } from "./time.js";
 
@@ -105,8 +105,10 @@ function authorityOf(ca: string | Uint8Array | undefined): () => string | undefi
     if (ca === undefined) return () => undefined;
     const isFile = typeof ca === "string" && !ca.includes(PEM);
     return replaceable(() => {
-        const text = (isFile ? readFileSync(ca) : Buffer.from(ca)).toString();
+        const text = isFile ? readText(ca) : decode(Buffer.from(ca), "ca");
         if (!text.includes(PEM)) throw new TypeError("ca holds no PEM certificate: a server has it at /ca.crt");
+        if (text.match(/-----BEGIN/g)?.length !== text.match(/-----END [\w ]+-----/g)?.length)
+            throw new TypeError("ca is truncated: copy it again");
         return text.trim();
     });
 }
@@ -114,12 +116,23 @@ function authorityOf(ca: string | Uint8Array | undefined): () => string | undefi
 function apiKeyOf(given: string | undefined): () => string | undefined {
     if (given === undefined) return () => undefined;
     return replaceable(() => {
-        const key = given.startsWith("@") ? bare(readFileSync(given.slice(1), "utf8")) : given;
+        const key = given.startsWith("@") ? bare(readText(given.slice(1))) : given;
         // A server would ignore other text, and on loopback allow everything.
         if (key === undefined || !/^tnr_\w+$/.test(key))
             throw new TypeError("the API key is not one of Tenure's, which look like tnr_…");
         return key;
     });
+}
+
+/** Reads a file, whose path may begin with `~/` for the home directory. */
+function readText(path: string): string {
+    return decode(readFileSync(path.startsWith("~/") ? homedir() + path.slice(1) : path), path);
+}
+
+function decode(bytes: Buffer, source: string): string {
+    if (["fffe", "feff"].includes(bytes.toString("hex", 0, 2)))
+        throw new TypeError(`${source} is UTF-16: save it as UTF-8`);
+    return bytes.toString();
 }
 
 /** Reads a setting for each request, so that an operator can replace its file while locks are held. */

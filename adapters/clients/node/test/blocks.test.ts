@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { test } from "node:test";
 import { Client, LockLost, NotAcquired } from "tenure";
+import { PEM } from "./mock.js";
 
 assert(process.env["TENURE_URLS"], "TENURE_URLS names the server of these tests");
 const client = new Client();
@@ -87,7 +88,7 @@ test("a mistake in the options is named", async () => {
     assert.throws(() => new Client({ urls: "ftp://a" }), /not the address/);
     assert.throws(() => new Client({ apiKey: "secret" }), /tnr_/);
     assert.throws(() => new Client({ ca: Buffer.from("text") }), /no PEM/);
-    assert.throws(() => new Client({ urls: "http://a", ca: "-----BEGIN CERTIFICATE-----" }), /has no TLS/);
+    assert.throws(() => new Client({ urls: "http://a", ca: PEM }), /has no TLS/);
 });
 
 test("addresses come from the options, the environment, or the development servers", (t) => {
@@ -103,8 +104,5 @@ test("addresses come from the options, the environment, or the development serve
         urls({ TENURE_ENDPOINTS: "one:7601", TENURE_URLS: "two,HTTP://three/a" }),
         "https://two:7600/ http://three/a",
     );
-    assert.equal(
-        urls({ TENURE_URLS: "two" }, { urls: ["localhost:1"], ca: "-----BEGIN CERTIFICATE-----" }),
-        "https://localhost:1/",
-    );
+    assert.equal(urls({ TENURE_URLS: "two" }, { urls: ["localhost:1"], ca: PEM }), "https://localhost:1/");
 });

@@ -10,7 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { Client, LockLost } from "tenure";
-import { GRANT, mock, problem, runProgram, suspender } from "./mock.js";
+import { GRANT, PEM, mock, problem, runProgram, suspender } from "./mock.js";
 
 test("a suspend counts, and the signal knows it before any timer", async (t) => {
     const suspend = suspender(t);
@@ -117,7 +117,7 @@ test("a new API key in the file is used at once, and the last one while there is
 test("a new authority in the file is used at once, and the last one while there is none", async (t) => {
     const folder = mkdtempSync(join(tmpdir(), "tenure-"));
     t.after(() => rmSync(folder, { recursive: true }));
-    const [file, pem] = [join(folder, "ca.crt"), "-----BEGIN CERTIFICATE-----"];
+    const file = join(folder, "ca.crt");
     const { urls } = await mock(t, () => [200, { item: "1" }]);
     const trusted = new Set<unknown>();
     t.mock.method(
@@ -128,13 +128,39 @@ test("a new authority in the file is used at once, and the last one while there 
             return connect(Number(port), "127.0.0.1");
         },
     );
-    writeFileSync(file, `${pem} old`);
+    writeFileSync(file, `${PEM} old`);
     const client = new Client({ urls, ca: file });
-    for (const text of [`${pem} new`, ""]) {
+    for (const text of [`${PEM} new`, ""]) {
         writeFileSync(file, text);
         await client.push("q", "x");
     }
-    assert.deepEqual([...trusted], [`${pem} new`]);
+    assert.deepEqual([...trusted], [`${PEM} new`]);
+});
+
+test("a path may begin with ~, and a file in UTF-16 or a truncated one is refused", (t) => {
+    const [{ env }, home] = [process, mkdtempSync(join(tmpdir(), "tenure-"))];
+    const before = env["HOME"];
+    t.after(() => {
+        if (before === undefined) delete env["HOME"];
+        else env["HOME"] = before;
+        rmSync(home, { recursive: true });
+    });
+    env["HOME"] = home;
+    const client = (content: string | Buffer, options: object) => {
+        writeFileSync(join(home, "file"), content);
+        return new Client({ urls: "https://127.0.0.1", ...options });
+    };
+    for (const [text, options] of [
+        ["tnr_a_1", { apiKey: "@~/file" }],
+        [PEM, { ca: "~/file" }],
+    ] as const) {
+        client(text, options);
+        const wide = Buffer.from(`\uFEFF${text}`, "utf16le");
+        assert.throws(() => client(wide, options), /save it as UTF-8/);
+        assert.throws(() => client(wide.swap16(), options), /save it as UTF-8/);
+    }
+    for (const text of [PEM.slice(0, 30), PEM.slice(0, -3), `${PEM}\n${PEM.slice(0, 30)}`])
+        assert.throws(() => client(text, { ca: "~/file" }), /truncated/);
 });
 
 test("locks without renewals and the withdrawal of a claim keep no program alive", async (t) => {

@@ -16,6 +16,7 @@ export interface Seen {
 
 export type Reply = [status: number, body: object];
 
+export const PEM = "-----BEGIN CERTIFICATE-----\nMII\n-----END CERTIFICATE-----";
 export const GRANT: Reply = [200, { lock: "a", token: "t", fence: 7, ttl_ms: 30_000, holder: "h", already: false }];
 
 export function problem(status: number, code: string): Reply {

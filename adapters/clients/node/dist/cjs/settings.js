@@ -72,9 +72,11 @@ function authorityOf(ca) {
         return () => undefined;
     const isFile = typeof ca === "string" && !ca.includes(PEM);
     return replaceable(() => {
-        const text = (isFile ? (0, node_fs_1.readFileSync)(ca) : Buffer.from(ca)).toString();
+        const text = isFile ? readText(ca) : decode(Buffer.from(ca), "ca");
         if (!text.includes(PEM))
             throw new TypeError("ca holds no PEM certificate: a server has it at /ca.crt");
+        if (text.match(/-----BEGIN/g)?.length !== text.match(/-----END [\w ]+-----/g)?.length)
+            throw new TypeError("ca is truncated: copy it again");
         return text.trim();
     });
 }
@@ -82,12 +84,21 @@ function apiKeyOf(given) {
     if (given === undefined)
         return () => undefined;
     return replaceable(() => {
-        const key = given.startsWith("@") ? bare((0, node_fs_1.readFileSync)(given.slice(1), "utf8")) : given;
+        const key = given.startsWith("@") ? bare(readText(given.slice(1))) : given;
         // A server would ignore other text, and on loopback allow everything.
         if (key === undefined || !/^tnr_\w+$/.test(key))
             throw new TypeError("the API key is not one of Tenure's, which look like tnr_…");
         return key;
     });
+}
+/** Reads a file, whose path may begin with `~/` for the home directory. */
+function readText(path) {
+    return decode((0, node_fs_1.readFileSync)(path.startsWith("~/") ? (0, node_os_1.homedir)() + path.slice(1) : path), path);
+}
+function decode(bytes, source) {
+    if (["fffe", "feff"].includes(bytes.toString("hex", 0, 2)))
+        throw new TypeError(`${source} is UTF-16: save it as UTF-8`);
+    return bytes.toString();
 }
 /** Reads a setting for each request, so that an operator can replace its file while locks are held. */
 function replaceable(read) {

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { hostname } from "node:os";
+import { homedir, hostname } from "node:os";
 import { Log } from "./log.js";
 import { timeoutMillis } from "./time.js";
 export class Address extends URL {
@@ -63,9 +63,11 @@ function authorityOf(ca) {
         return () => undefined;
     const isFile = typeof ca === "string" && !ca.includes(PEM);
     return replaceable(() => {
-        const text = (isFile ? readFileSync(ca) : Buffer.from(ca)).toString();
+        const text = isFile ? readText(ca) : decode(Buffer.from(ca), "ca");
         if (!text.includes(PEM))
             throw new TypeError("ca holds no PEM certificate: a server has it at /ca.crt");
+        if (text.match(/-----BEGIN/g)?.length !== text.match(/-----END [\w ]+-----/g)?.length)
+            throw new TypeError("ca is truncated: copy it again");
         return text.trim();
     });
 }
@@ -73,11 +75,19 @@ function apiKeyOf(given) {
     if (given === undefined)
         return () => undefined;
     return replaceable(() => {
-        const key = given.startsWith("@") ? bare(readFileSync(given.slice(1), "utf8")) : given;
+        const key = given.startsWith("@") ? bare(readText(given.slice(1))) : given;
         if (key === undefined || !/^tnr_\w+$/.test(key))
             throw new TypeError("the API key is not one of Tenure's, which look like tnr_…");
         return key;
     });
+}
+function readText(path) {
+    return decode(readFileSync(path.startsWith("~/") ? homedir() + path.slice(1) : path), path);
+}
+function decode(bytes, source) {
+    if (["fffe", "feff"].includes(bytes.toString("hex", 0, 2)))
+        throw new TypeError(`${source} is UTF-16: save it as UTF-8`);
+    return bytes.toString();
 }
 function replaceable(read) {
     let value = read();
