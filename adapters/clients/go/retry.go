@@ -90,8 +90,8 @@ func (c *call) run(ctx context.Context, attempt func(ctx context.Context, at int
 			"server", c.t.servers[at].String(), "method", c.r.method, "path", c.r.path, "error", err)
 		c.failures[at] = err
 		c.t.preferred.CompareAndSwap(int64(at), int64((at+1)%count)) // in case the patience ends here
-		if c.allFailed(isUnauthenticated) {
-			return a, err
+		if refusal := c.keyRefusal(); refusal != nil {
+			return nil, refusal
 		}
 		if c.allFailed(isPermanent) {
 			return nil, c.unavailable()
@@ -122,6 +122,15 @@ func (c *call) rest(ctx context.Context) {
 	pause := max(c.pause/2+rand.N(c.pause/2), min(c.asked, c.timeout))
 	sleep(ctx, min(pause, c.deadline-c.t.now()))
 	c.pause, c.asked = min(2*c.pause, maxPause), 0
+}
+
+// keyRefusal returns a refusal of the API key, once no other server has accepted it.
+func (c *call) keyRefusal() error {
+	at := slices.IndexFunc(c.failures, isUnauthenticated)
+	if at < 0 || slices.Contains(c.failures, nil) {
+		return nil
+	}
+	return c.failures[at]
 }
 
 func (c *call) allFailed(like func(error) bool) bool {

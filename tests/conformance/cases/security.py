@@ -20,6 +20,15 @@ async def an_api_key_gives_its_rights(s: Scene) -> None:
 
 
 @tls_only
+async def a_wrong_api_key_is_refused_although_a_server_is_silent(s: Scene) -> None:
+    s.avoid_kills()
+    assert s.cluster.api_key
+    client = await s.client(api_key=f"tnr_{'0' * 32}_{s.cluster.api_key.rpartition('_')[2]}")
+    client.network.silence(1)
+    await refused(client.lock(s.name), "unauthenticated")
+
+
+@tls_only
 async def servers_of_another_authority_are_refused(s: Scene) -> None:
     foreign = s.clusters.calm_secure
     user = await foreign.configure("POST /v1/users", user=s.name, right="lock *")

@@ -129,7 +129,7 @@ export class Lease {
         return this.signal.reason;
     }
 
-    async renew(options: Pick<Request, "signal" | "patience" | "background" | "doubtsUnauthenticated">): Promise<void> {
+    async renew(options: Pick<Request, "signal" | "patience" | "background">): Promise<void> {
         const timeout = this.terms.ttl / 6;
         this.onRenewed(await this.send("", { method: "PATCH", isRenewal: true, timeout, ...options }));
     }
@@ -160,7 +160,7 @@ export class Lease {
         this.#isRenewing = true;
         try {
             const { signal } = this.#stopped;
-            await this.renew({ signal, patience: Infinity, background: true, doubtsUnauthenticated: true });
+            await this.renew({ signal, patience: Infinity, background: true });
         } catch (error) {
             if (this.holds()) this.lose(`its renewal failed: ${(error as Error).message}`, error);
         }

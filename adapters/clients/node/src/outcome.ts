@@ -17,6 +17,8 @@ export interface Failure {
     kind: "late" | "timeout" | "rejected" | "not-listening" | "failed";
     message: string;
     retryAfter?: number;
+    /** A refusal of the API key. It is not final, because a server that lags may not know a new key. */
+    problem?: ProblemBody;
 }
 
 /** An answer that ends a request. */
@@ -44,8 +46,6 @@ export interface Accepted {
     acceptsTicket?: boolean;
     /** A body that is not JSON. */
     acceptsBytes?: boolean;
-    /** `unauthenticated` counts only if all servers say so, because one that lags does not know a new API key. */
-    doubtsUnauthenticated?: boolean;
 }
 
 export function outcomeOf({ status, headers, bytes }: Incoming, sent: number, accepted: Accepted): Outcome {
@@ -55,7 +55,7 @@ export function outcomeOf({ status, headers, bytes }: Incoming, sent: number, ac
     const success = (body: unknown): Outcome => ({ kind: "success", answer: { body, sent, index: String(index) } });
     const json = (): unknown => JSON.parse(bytes.toString());
     try {
-        if (type.startsWith("application/problem+json")) return outcomeOfProblem(json() as ProblemBody, accepted);
+        if (type.startsWith("application/problem+json")) return outcomeOfProblem(json() as ProblemBody);
         if (status < 300 && type.startsWith("application/json")) return success(json());
         if (status < 300 && accepted.acceptsBytes && headers["request-id"]) return success(bytes);
     } catch {
@@ -70,12 +70,11 @@ export function outcomeOf({ status, headers, bytes }: Incoming, sent: number, ac
     return { kind, message: `status ${status}${text ? `: ${text}` : ", and not an answer of Tenure"}` };
 }
 
-function outcomeOfProblem(problem: ProblemBody, { doubtsUnauthenticated }: Accepted): Outcome {
+function outcomeOfProblem(problem: ProblemBody): Outcome {
     const { code, status, retry_after_ms } = problem;
     if (typeof code !== "string") throw new TypeError("a problem of Tenure has a code");
     if (code === "late") return { kind: "late", message: refusal(problem).message };
-    if (code === "unauthenticated" && doubtsUnauthenticated)
-        return { kind: "rejected", message: refusal(problem).message };
+    if (code === "unauthenticated") return { kind: "rejected", message: refusal(problem).message, problem };
     // A key keeps its `quota` for a minute.
     if (code === "quota" || (status !== 429 && status < 500)) return { kind: "refusal", problem };
     return { kind: "failed", message: refusal(problem).message, retryAfter: retry_after_ms ?? undefined };

@@ -39,6 +39,6 @@ export declare class Lease {
     send<Body>(verb: string, request: Omit<Request, "path" | "token">): Promise<Answer<Body>>;
     /** Takes a refusal that says that the grant has ended for a loss. Returns the error to throw. */
     explain(error: unknown): unknown;
-    renew(options: Pick<Request, "signal" | "patience" | "background" | "doubtsUnauthenticated">): Promise<void>;
+    renew(options: Pick<Request, "signal" | "patience" | "background">): Promise<void>;
     onRenewed({ body, sent }: Answer<RenewedBody>): void;
 }

@@ -135,7 +135,7 @@ class Lease {
         this.#isRenewing = true;
         try {
             const { signal } = this.#stopped;
-            await this.renew({ signal, patience: Infinity, background: true, doubtsUnauthenticated: true });
+            await this.renew({ signal, patience: Infinity, background: true });
         }
         catch (error) {
             if (this.holds())

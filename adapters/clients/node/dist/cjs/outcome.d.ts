@@ -13,6 +13,8 @@ export interface Failure {
     kind: "late" | "timeout" | "rejected" | "not-listening" | "failed";
     message: string;
     retryAfter?: number;
+    /** A refusal of the API key. It is not final, because a server that lags may not know a new key. */
+    problem?: ProblemBody;
 }
 /** An answer that ends a request. */
 export type Final = {
@@ -38,8 +40,6 @@ export interface Accepted {
     acceptsTicket?: boolean;
     /** A body that is not JSON. */
     acceptsBytes?: boolean;
-    /** `unauthenticated` counts only if all servers say so, because one that lags does not know a new API key. */
-    doubtsUnauthenticated?: boolean;
 }
 export declare function outcomeOf({ status, headers, bytes }: Incoming, sent: number, accepted: Accepted): Outcome;
 /** The outcome of an attempt whose connection failed. */

@@ -20,7 +20,7 @@ function outcomeOf({ status, headers, bytes }, sent, accepted) {
     const json = () => JSON.parse(bytes.toString());
     try {
         if (type.startsWith("application/problem+json"))
-            return outcomeOfProblem(json(), accepted);
+            return outcomeOfProblem(json());
         if (status < 300 && type.startsWith("application/json"))
             return success(json());
         if (status < 300 && accepted.acceptsBytes && headers["request-id"])
@@ -37,14 +37,14 @@ function outcomeOf({ status, headers, bytes }, sent, accepted) {
         : undefined;
     return { kind, message: `status ${status}${text ? `: ${text}` : ", and not an answer of Tenure"}` };
 }
-function outcomeOfProblem(problem, { doubtsUnauthenticated }) {
+function outcomeOfProblem(problem) {
     const { code, status, retry_after_ms } = problem;
     if (typeof code !== "string")
         throw new TypeError("a problem of Tenure has a code");
     if (code === "late")
         return { kind: "late", message: (0, errors_js_1.refusal)(problem).message };
-    if (code === "unauthenticated" && doubtsUnauthenticated)
-        return { kind: "rejected", message: (0, errors_js_1.refusal)(problem).message };
+    if (code === "unauthenticated")
+        return { kind: "rejected", message: (0, errors_js_1.refusal)(problem).message, problem };
     // A key keeps its `quota` for a minute.
     if (code === "quota" || (status !== 429 && status < 500))
         return { kind: "refusal", problem };

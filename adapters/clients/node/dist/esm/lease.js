@@ -117,7 +117,7 @@ export class Lease {
         this.#isRenewing = true;
         try {
             const { signal } = this.#stopped;
-            await this.renew({ signal, patience: Infinity, background: true, doubtsUnauthenticated: true });
+            await this.renew({ signal, patience: Infinity, background: true });
         }
         catch (error) {
             if (this.holds())

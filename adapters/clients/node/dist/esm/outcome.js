@@ -13,7 +13,7 @@ export function outcomeOf({ status, headers, bytes }, sent, accepted) {
     const json = () => JSON.parse(bytes.toString());
     try {
         if (type.startsWith("application/problem+json"))
-            return outcomeOfProblem(json(), accepted);
+            return outcomeOfProblem(json());
         if (status < 300 && type.startsWith("application/json"))
             return success(json());
         if (status < 300 && accepted.acceptsBytes && headers["request-id"])
@@ -27,14 +27,14 @@ export function outcomeOf({ status, headers, bytes }, sent, accepted) {
         : undefined;
     return { kind, message: `status ${status}${text ? `: ${text}` : ", and not an answer of Tenure"}` };
 }
-function outcomeOfProblem(problem, { doubtsUnauthenticated }) {
+function outcomeOfProblem(problem) {
     const { code, status, retry_after_ms } = problem;
     if (typeof code !== "string")
         throw new TypeError("a problem of Tenure has a code");
     if (code === "late")
         return { kind: "late", message: refusal(problem).message };
-    if (code === "unauthenticated" && doubtsUnauthenticated)
-        return { kind: "rejected", message: refusal(problem).message };
+    if (code === "unauthenticated")
+        return { kind: "rejected", message: refusal(problem).message, problem };
     if (code === "quota" || (status !== 429 && status < 500))
         return { kind: "refusal", problem };
     return { kind: "failed", message: refusal(problem).message, retryAfter: retry_after_ms ?? undefined };

@@ -67,6 +67,9 @@ export class Transport {
             if (outcome.kind === "late" && this.#index !== index)
                 continue;
             this.log.write("debug", `${request.method} ${request.path} failed at ${server.origin}: ${outcome.message}`);
+            const problem = [...failures.values()].find((each) => each.problem)?.problem;
+            if (problem && (failures.size === this.#servers.length || !this.#settings.apiKey()))
+                return { kind: "refusal", problem };
             if (this.#servers.every((each) => failures.get(each)?.kind === "rejected"))
                 throw this.#unavailable(failures);
             if (outcome.kind === "timeout")

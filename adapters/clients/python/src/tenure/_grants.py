@@ -146,7 +146,7 @@ def _refuse_if_connected(spec: ClaimSpec, runtime: Runtime, first: Answer) -> St
     second = yield from ask(spec.servers, Request("PATCH", spec.path, token=spec.token), runtime)
     if (second.body.get("renewal") or 0) > (first.body.get("renewal") or 0) + 1:
         raise TenureError(
-            "renewed-elsewhere",
+            "not-leased",
             f"another process renews the lock {spec.names[0]}, and may end it without notice: "
             "take it without ttl=connection, and detach it before the adoption",
         )

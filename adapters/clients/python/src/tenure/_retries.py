@@ -90,7 +90,7 @@ class _Attempts:
                 servers.preferred = following
             turn, tried = following, tried + 1
             problems = [each.problem for each in self._failures.values() if each.problem]
-            if len(problems) == len(servers.all):
+            if problems and len(self._failures) == len(servers.all):
                 raise refusal(problems[-1])
             if self._all_failed("rejected") and not request.deadline:
                 break
